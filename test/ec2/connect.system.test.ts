@@ -135,18 +135,22 @@ test(
   },
 );
 
-test('with a disabled key, requests wait after a restart until it is enabled', async () => {
-  const KeyId = await site.newKey();
-  await using served = await serve(await attached({ KmsKeyId: KeyId }));
-  using nbd = await NbdClient.open(served.path);
-  await site.kms('DisableKey', { KeyId });
-  await nbd.write(0, Buffer.from('kept'));
-  killHost();
-  await served.shown('InvalidKMSKey.InvalidState');
-  const reading = nbd.read(0, 4);
-  await site.kms('EnableKey', { KeyId });
-  assert.equal(`${await reading}`, 'kept');
-});
+test(
+  'with a disabled key, requests wait after a restart until it is enabled',
+  needsOneServer("kills the server's own volume host"),
+  async () => {
+    const KeyId = await site.newKey();
+    await using served = await serve(await attached({ KmsKeyId: KeyId }));
+    using nbd = await NbdClient.open(served.path);
+    await site.kms('DisableKey', { KeyId });
+    await nbd.write(0, Buffer.from('kept'));
+    killHost();
+    await served.shown('InvalidKMSKey.InvalidState');
+    const reading = nbd.read(0, 4);
+    await site.kms('EnableKey', { KeyId });
+    assert.equal(`${await reading}`, 'kept');
+  },
+);
 
 test('a client of an ended attachment never writes to the next one', async () => {
   const VolumeId = await attached();
