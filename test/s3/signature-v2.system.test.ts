@@ -236,12 +236,16 @@ test(
 );
 
 for (const args of [[], ['--dev']])
-  test(['a bucket in a Region that is no longer served is refused', ...args].join(' with '), async (t) => {
-    const data = await temporaryFolder(t);
-    const first = await startServer({ data, args });
-    const by = readCredentials(first.credentialsFile);
-    await s3Caller(first)('PUT', '/bucket', { region: 'eu-west-1' }).finally(() => first.stop());
-    const second = await startServer({ data, args: [...args, '--regions', 'us-east-1'] });
-    const outcomes = Promise.all([outcome(presign(KEY, { by }), {}, second), post({}, by, second)]);
-    assert.deepEqual(await outcomes.finally(() => second.stop()), twice('AuthorizationHeaderMalformed'));
-  });
+  test(
+    ['a bucket in a Region that is no longer served is refused', ...args].join(' with '),
+    needsOneServer('changes the Regions by a restart, which nodes ignore'),
+    async (t) => {
+      const data = await temporaryFolder(t);
+      const first = await startServer({ data, args });
+      const by = readCredentials(first.credentialsFile);
+      await s3Caller(first)('PUT', '/bucket', { region: 'eu-west-1' }).finally(() => first.stop());
+      const second = await startServer({ data, args: [...args, '--regions', 'us-east-1'] });
+      const outcomes = Promise.all([outcome(presign(KEY, { by }), {}, second), post({}, by, second)]);
+      assert.deepEqual(await outcomes.finally(() => second.stop()), twice('AuthorizationHeaderMalformed'));
+    },
+  );
