@@ -159,7 +159,7 @@ test('the domain state from before an update does not make the rows trusted agai
   await rm(journalPath(data), { recursive: true });
   await mkdir(journalPath(data), { mode: 0o700 });
   await main.replace(`NOT ${TREE}`, [...earlier, ...active, ...identity]);
-  await assert.rejects(main.start(), /from before the update/);
+  await assert.rejects(run(main, check), /from before the update/);
 
   // The attacker hides the tree during the start, but needs it to extend the checkpoints.
   const tree = await main.rows(TREE);
