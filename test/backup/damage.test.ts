@@ -36,7 +36,7 @@ async function withPoints(t: TestContext, count: number) {
     async forgeCopy(name: string) {
       await writeFile(join(source.data, 'forged'), 'forged');
       await folder.remove(name);
-      await writeCopy(folder, name, join(source.data, 'forged'), () => undefined);
+      await writeCopy(folder, name, { path: join(source.data, 'forged') }, () => undefined);
     },
     async forgeArchive(name: string, head: RecordHead, changes = {}) {
       const { summary } = await openArchive<object>(folder, name);

@@ -1,9 +1,11 @@
 /** A leader that has confirmed its term freezes, and changes the repository after its successor has written to it. */
 import assert from 'node:assert/strict';
-import { rename } from 'node:fs/promises';
+import { randomUUID } from 'node:crypto';
+import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { type CopySource, writeCopy } from '../../src/operator/backup/repository/copies.ts';
+import { guardRemovals } from '../../src/operator/backup/repository/removals.ts';
 import { copyName, listCopies } from '../../src/operator/backup/repository/repository.ts';
 import { verifyRepository } from '../../src/operator/backup/verify.ts';
 import { listSnapshots } from '../../src/operator/backup/write/prune.ts';
@@ -152,3 +154,44 @@ for (const isLostAtFirst of [false, true])
     const { damage, losses } = await verifyRepository(folder);
     assert.deepEqual([damage, losses.length], [[], isLostAtFirst ? 1 : 0]);
   });
+
+test('a list that sorts before an alias causes no further copy, and pruning erases the alias', async (t) => {
+  const { freezeAt, bringBack, open, folder, source, store, check, saveAndPrune } = await withHistory(t);
+  const copies = async () =>
+    (await Array.fromAsync(listCopies(folder))).filter((name) => name.startsWith(copyName(RETURNING)));
+  const name = (await freezeAt((each) => each === copyName(RETURNING))) ?? assert.fail();
+  await bringBack();
+  await (await open()).save(true);
+  await folder.remove(name);
+  await writeCopy(folder, 'removing/00000000-0000-0000-0000-000000000000', Buffer.alloc(6), () => undefined);
+  await rm(join(source.data, RETURNING));
+  await saveAndPrune(await open());
+  await check();
+  assert.equal((await copies()).length, 1);
+  await store.commit({ put: [row('b', 2, JSON.stringify({ path: 'notes/2' }), 'note')] });
+  await saveAndPrune(await open());
+  assert.deepEqual(await copies(), []);
+});
+
+test('a server that is killed at any step of a pruning loses nothing, and leaves at most one list', async (t) => {
+  for (let steps = 0, isKilled = true; isKilled; steps++) {
+    const { bringBack, open, folder, source, check, saveAndPrune } = await withHistory(t);
+    await (await open()).save(true);
+    const { pruner, writer } = await open(steps);
+    const kept = (await listSnapshots(folder, source)).at(-1) ?? assert.fail();
+    isKilled = await pruner.prune(kept, writer).then(() => false, Boolean);
+    await bringBack();
+    await saveAndPrune(await open());
+    await check();
+    assert.deepEqual(await folder.list('removing'), []);
+    assert.ok((await folder.list('retired')).length <= 1);
+  }
+});
+
+test('a repository cannot fill the memory with retired lists', async (t) => {
+  const { folder } = await setUp(t);
+  const list = async (name: string) =>
+    Array.from({ length: name === 'retired' ? 5000 : 0 }, () => `${name}/${randomUUID()}`);
+  const access = guardRemovals({ ...folder, list, copy: () => assert.fail() });
+  await assert.rejects(access.copy(SEGMENT, null), /use a new repository/);
+});

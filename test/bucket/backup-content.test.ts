@@ -25,11 +25,11 @@ async function copy(length: number) {
     close: async () => undefined,
   };
   const bucket = { locate: () => ({ open: async () => source, readSmall: () => assert.fail() }) };
-  const { sizes } = contentFile({ generation, size: SIZE });
+  const ref = contentFile({ generation, size: SIZE });
   const isCopied = await new BucketContent(bucket, repository, (work) => work()).copy(
     'name',
     generation,
-    sizes,
+    ref,
   );
   assert.equal(isCopied, outcome.isKept);
   return outcome;

@@ -33,7 +33,14 @@ test('space written for small objects while the engine was unavailable is reclai
     const packed = packs.add(randomBytes(MIB));
     const wrap = Promise.reject(new Error('the engine is away'));
     wrap.catch(() => undefined);
-    const written = { generation: '00'.repeat(16), manifest: { size: MIB }, checksums: [], wrap, packed };
+    const written = {
+      gmac: '',
+      generation: '00'.repeat(16),
+      manifest: { size: MIB },
+      checksums: [],
+      wrap,
+      packed,
+    };
     const head = { etag: '', headers: {}, metadata: {} };
     const target = { name: 'bucket', key: 'key', bucket: undefined };
     await assert.rejects(putRow({ written, head, conditions: {} }, target, call, s3), /engine is away/);

@@ -137,7 +137,9 @@ class Verification {
     for await (const [head] of readRecords(this.#repository, index)) {
       if (head[0] === 'file') await this.#checkCopy(copyName(head[1]));
       if (head[0] === 'lost')
-        this.#lost.push(`${name} lacks the content of ${head[2]}, which the server no longer had`);
+        this.#lost.push(
+          `${name} lacks the content of ${head[2]}, which the server had lost or found damaged`,
+        );
     }
   }
 

@@ -172,7 +172,7 @@ export const content: ServiceContent<Awaited<ReturnType<typeof startS3>>> = {
     const bucket = id.slice(0, id.indexOf('/'));
     const key = table.name === objectTable.name ? id.slice(bucket.length + 1) : keyOfVersion(bucket, id);
     const parts = await partsOf({ bucket, key, value: value as ObjectRow });
-    return parts.map(({ generation, size }) => contentFile({ generation, size }));
+    return parts.map(contentFile);
   },
   free(table, deleted, { s3 }) {
     // The sweep at the next start removes the parts of unfinished uploads.

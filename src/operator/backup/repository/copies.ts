@@ -2,6 +2,8 @@
 
 import { createHash } from 'node:crypto';
 import { open } from 'node:fs/promises';
+import { Gmac } from '../../../core/gmac.ts';
+import type { FileRef } from '../../../platform/database/table.ts';
 import { damagedFile, missingFile } from '../errors.ts';
 import { readUpTo } from './folder.ts';
 import type { Repository, WritableRepository } from './repository.ts';
@@ -15,11 +17,27 @@ export function ignoreLost(error: NodeJS.ErrnoException): undefined {
   if (!['ENOENT', 'EIO', 'EACCES', 'EISDIR'].includes(error.code ?? '')) throw error;
 }
 
-/** The path of a local file, or the content itself. With null, only an existing copy will do. */
-export type CopySource = string | Uint8Array | null;
+/** What a row knows about its content. */
+export type Checksums = Pick<FileRef, 'gmac' | 'sha256'>;
+
+/** A local file, or the content itself. With null, only an existing copy will do. */
+export type CopySource = (Checksums & { readonly path: string }) | Uint8Array | null;
 
 /** Returns COPY_CHUNK bytes at an offset, fewer at the end, or undefined if the content is lost. */
 export type ReadChunk = (at: number) => Promise<Buffer | undefined>;
+
+/** Reports the content as lost at its last chunk, if it does not match. It MUST be read once, in order. */
+export function checked(read: ReadChunk, { gmac, sha256 }: Checksums): ReadChunk {
+  if (gmac === undefined && sha256 === undefined) return read;
+  const digest = gmac === undefined ? createHash('sha256') : new Gmac(gmac);
+  const matches = () => (digest instanceof Gmac ? digest.digest() === gmac : digest.digest('hex') === sha256);
+  return async (at) => {
+    const chunk = await read(at);
+    if (chunk === undefined) return undefined;
+    digest.update(chunk);
+    return chunk.length === COPY_CHUNK || matches() ? chunk : undefined;
+  };
+}
 
 /** Copies content, unless the repository has it. Returns false if neither has it. */
 export async function writeCopy(
@@ -30,16 +48,16 @@ export async function writeCopy(
 ): Promise<boolean> {
   if ((await repository.size(name)) !== undefined) return true;
   if (source === null) return false;
-  await using file = typeof source === 'string' ? await open(source, 'r').catch(ignoreLost) : undefined;
-  const read = async (at: number) =>
-    source instanceof Uint8Array
-      ? Buffer.from(source.subarray(at, at + COPY_CHUNK))
-      : file && readUpTo(file, at, COPY_CHUNK);
+  await using file = 'path' in source ? await open(source.path, 'r').catch(ignoreLost) : undefined;
+  let read: ReadChunk;
+  if ('path' in source) read = checked(async (at) => file && readUpTo(file, at, COPY_CHUNK), source);
+  else if (typeof source === 'function') read = source;
+  else read = async (at) => Buffer.from(source.subarray(at, at + COPY_CHUNK));
   const upload = newUpload(name);
   const digest = createHash('sha256').update(name);
   try {
     for (let at = 0; ; at += COPY_CHUNK) {
-      const chunk = await (typeof source === 'function' ? source : read)(at).catch(ignoreLost);
+      const chunk = await read(at).catch(ignoreLost);
       if (chunk === undefined) return false;
       digest.update(chunk);
       const isLast = chunk.length < COPY_CHUNK;

@@ -91,15 +91,19 @@ export interface CopiedCluster extends ClusterImage {
 
 /** The summary of a content index. */
 export interface ContentSummary {
-  /** The number of files and ranges that the server no longer had. */
+  /** The number of files and ranges that the server no longer had, or that were damaged. */
   readonly lost: number;
+  /** The rows of the first few of those. */
+  readonly lostRows?: readonly string[];
+  /** The number of files and ranges whose rows have no checksum. */
+  readonly unchecked?: number;
 }
 
 /** The head of a record. Paths are relative to the data folder, and MACs are in base64. */
 export type RecordHead =
   | readonly [kind: 'row', table: string, id: string, version: number, mac: string]
   | readonly [kind: 'outbox', id: string, envelopeSize: number, mac: string]
-  | readonly [kind: 'range', path: string, at: number]
+  | readonly [kind: 'range', path: string, at: number, isChecked?: true]
   | readonly [kind: 'file', path: string]
   | readonly [kind: 'list', path: string, at: number, files: readonly FileRef[]]
   | readonly [kind: 'lost', path: string, row: string];

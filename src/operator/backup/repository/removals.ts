@@ -7,7 +7,7 @@
  */
 
 import { hash, randomUUID } from 'node:crypto';
-import { damagedFile, ignoreDamage } from '../errors.ts';
+import { BackupError, damagedFile, ignoreDamage } from '../errors.ts';
 import { type CopySource, type ReadChunk, readCopy, writeCopy } from './copies.ts';
 import type { Point } from './point.ts';
 import type { WritableRepository } from './repository.ts';
@@ -44,10 +44,12 @@ export interface RepositoryAccess extends Omit<WritableRepository, 'remove'> {
 const REMOVING = 'removing';
 const FINGERPRINT_SIZE = 6;
 const NAMES_PER_LIST = 1000;
+/** Each interrupted pruning adds one list. This bounds the memory that a hostile repository can take. */
+const MAX_RETIRED = 4000;
 
-/** A million of these fit in memory. A collision only keeps a file for longer, or gives it an alias. */
-export const fingerprintOf = (name: string): number =>
-  hash('sha256', name, 'buffer').readUIntBE(0, FINGERPRINT_SIZE);
+/** A million of these fit in memory. A collision of names only keeps a file for longer, or gives it an alias. */
+export const fingerprintOf = (data: string | Buffer): number =>
+  hash('sha256', data, 'buffer').readUIntBE(0, FINGERPRINT_SIZE);
 
 /** On several nodes, `access.remove` MUST confirm the term. A successor then sees each list that precedes a removal. */
 export function guardRemovals(access: UnguardedAccess): RepositoryAccess {
@@ -78,11 +80,14 @@ export function guardRemovals(access: UnguardedAccess): RepositoryAccess {
   async function usableName(name: string): Promise<string> {
     await Promise.allSettled(running);
     const { ids, fingerprints } = await retired();
-    const candidates = [name, ...ids.map((id) => aliasName(name, id))];
+    const isUsable = (each: string): boolean => !fingerprints.has(fingerprintOf(each));
+    if (isUsable(name)) return name;
+    const aliases = ids.map((id) => aliasName(name, id)).filter(isUsable);
+    // A later list can sort first, and must not cause another copy: the server may no longer have the content.
+    for (const alias of aliases) if ((await access.size(alias)) !== undefined) return alias;
     // No list has the alias of the newest one.
-    const usable = candidates.find((each) => !fingerprints.has(fingerprintOf(each)));
-    if (usable === undefined) throw damagedFile(RETIRED);
-    return usable;
+    if (aliases[0] === undefined) throw damagedFile(RETIRED);
+    return aliases[0];
   }
 
   return {
@@ -122,6 +127,8 @@ async function loadRetired(access: UnguardedAccess) {
     await access.remove(`${REMOVING}/${id}`);
   }
   const ids = await listIds(access, RETIRED);
+  if (ids.length > MAX_RETIRED)
+    throw new BackupError('damaged', `${RETIRED} has more than ${MAX_RETIRED} lists: use a new repository`);
   const lists = await Array.fromAsync(ids, (id) => readList(access, `${RETIRED}/${id}`));
   return { ids, fingerprints: new Set(lists.flat()) };
 }

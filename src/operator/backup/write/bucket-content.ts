@@ -3,7 +3,7 @@
 import { assertDefined } from '../../../core/ids.ts';
 import type { FileRef } from '../../../platform/database/table.ts';
 import { AlteredObject, type ContentBucket, MissingObject } from '../../../services/s3/index.ts';
-import { COPY_CHUNK } from '../repository/copies.ts';
+import { COPY_CHUNK, checked } from '../repository/copies.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import type { Patiently } from './patience.ts';
 
@@ -22,9 +22,9 @@ export class BucketContent {
     this.#patiently = patiently;
   }
 
-  /** Copies an object unless the repository has it. Returns false if neither has it. One of a wrong size counts as lost. */
-  async copy(name: string, generation: string, sizes: FileRef['sizes']): Promise<boolean> {
-    const { min, max } = assertDefined(sizes, 'sizes of an object');
+  /** Copies an object unless the repository has it. Returns false if neither has it. One of a wrong size or checksum counts as lost. */
+  async copy(name: string, generation: string, ref: FileRef): Promise<boolean> {
+    const { min, max } = assertDefined(ref.sizes, 'sizes of an object');
     if (await this.#repository.copy(name, null)) return true;
     return this.#patiently(async () => {
       const source = await this.#bucket.locate(generation).open();
@@ -35,7 +35,7 @@ export class BucketContent {
         const end = at + chunk.length;
         return end > max || (chunk.length < COPY_CHUNK && end < min) ? undefined : chunk;
       };
-      return this.#repository.copy(name, read).finally(() => source.close());
+      return this.#repository.copy(name, checked(read, ref)).finally(() => source.close());
     });
   }
 

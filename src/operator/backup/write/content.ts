@@ -1,6 +1,7 @@
 /** Copies the content that the rows of a point or a snapshot name. */
 
 import { open } from 'node:fs/promises';
+import { Gmac } from '../../../core/gmac.ts';
 import { EngineError } from '../../../engine/protocol/messages.ts';
 import { BucketError } from '../../../platform/bucket/errors.ts';
 import type { Row } from '../../../platform/database/contract.ts';
@@ -17,6 +18,7 @@ import type { RepositoryAccess } from '../repository/removals.ts';
 import { copyName, rangesName } from '../repository/repository.ts';
 import { blockPath, type Capture, captureTable, Manifest, manifestPath } from '../volumes/capture.ts';
 import { BucketContent } from './bucket-content.ts';
+import type { EarlierRanges } from './earlier-ranges.ts';
 import { type Patiently, patienceOf } from './patience.ts';
 import type { BackupSource } from './source.ts';
 
@@ -24,13 +26,13 @@ import type { BackupSource } from './source.ts';
 const BATCH = 4096;
 const COPIES_AT_ONCE = 4;
 const READS_AT_ONCE = 16;
+const MAX_LOST_ROWS = 3;
 
 interface Named {
-  readonly path: string;
+  readonly ref: FileRef;
   readonly row: string;
   /** Its name in the bucket, if that is where it is. */
-  readonly generation?: string | undefined;
-  readonly sizes?: FileRef['sizes'];
+  readonly generation: string | undefined;
 }
 
 interface NamedRange extends Named {
@@ -49,9 +51,19 @@ export class ContentWriter {
   readonly #ranges: NamedRange[] = [];
   readonly #captures: Capture[] = [];
   readonly #name: string;
+  readonly #earlier: EarlierRanges;
+  readonly #lostRows = new Set<string>();
   #lost = 0;
+  #unchecked = 0;
 
-  constructor(repository: RepositoryAccess, source: BackupSource, name: string, isLone: boolean) {
+  constructor(
+    repository: RepositoryAccess,
+    source: BackupSource,
+    name: string,
+    isLone: boolean,
+    earlier: EarlierRanges,
+  ) {
+    this.#earlier = earlier;
     this.#patiently = patienceOf(repository, isLone);
     this.#bucket = source.bucket && new BucketContent(source.bucket, repository, this.#patiently);
     this.#name = name;
@@ -72,11 +84,17 @@ export class ContentWriter {
     const { authenticator } = this.#source;
     // An interrupted attempt may have published the ranges already. If they differ, one of the two lacks some.
     if (!(await this.#archive.publishUnlessTaken(authenticator)))
-      await this.#addLost({ path: rangesName(this.#name), row: 'some small objects' });
+      await this.#addLost(rangesName(this.#name), 'some small objects');
     // Small objects can be restored from here on, however long the large ones take.
     await this.#flushFiles();
     for (const capture of this.#captures) await this.#copyCapture(capture);
-    return (await this.#index.publish({ lost: this.#lost }, authenticator)).summary;
+    const [lost, unchecked] = [this.#lost, this.#unchecked];
+    const summary = {
+      lost,
+      ...(lost > 0 && { lostRows: [...this.#lostRows] }),
+      ...(unchecked > 0 && { unchecked }),
+    };
+    return (await this.#index.publish(summary, authenticator)).summary;
   }
 
   async #addRow(raw: Row): Promise<void> {
@@ -96,27 +114,47 @@ export class ContentWriter {
         if ((error as NodeJS.ErrnoException).syscall !== undefined)
           ignoreLost(error as NodeJS.ErrnoException);
       });
-      if (listed === undefined) await this.#addLost({ path: ref.path, row });
+      if (listed === undefined) await this.#addLost(ref.path, row);
       else
-        await this.#index.add(['list', ref.path, offsetOf(ref), listed.map(({ sizes: _, ...file }) => file)]);
+        await this.#index.add([
+          'list',
+          ref.path,
+          offsetOf(ref),
+          listed.map(({ sizes: _, gmac: __, ...file }) => file),
+        ]);
       for (const each of listed ?? []) this.#addRef(each, row);
     }
   }
 
   #addRef(ref: FileRef, row: string): void {
-    const { path, range, sizes } = ref;
+    const { range, gmac, sha256 } = ref;
+    if ((gmac ?? sha256) === undefined) this.#unchecked += 1;
     const generation = this.#bucket && generationOf(ref);
-    if (range === 'whole') this.#files.push({ path, row, generation, sizes });
-    else this.#ranges.push({ path, row, generation, at: range.at, size: range.size });
+    if (range === 'whole') this.#files.push({ ref, row, generation });
+    else this.#ranges.push({ ref, row, generation, at: range.at, size: range.size });
   }
 
-  #addLost({ path, row }: Named): Promise<void> {
+  /** Damaged bytes count as lost. Nothing is then pruned, and a restore takes the earlier copy. */
+  async #addRange(
+    { ref: { path, gmac }, row, at, size }: NamedRange,
+    bytes: Buffer | undefined,
+  ): Promise<void> {
+    if (bytes?.length !== size || isHole(bytes)) return this.#addLost(path, row);
+    const isIntact = gmac
+      ? new Gmac(gmac).update(bytes).digest() === gmac
+      : await this.#earlier.accepts(path, at, bytes);
+    if (!isIntact) return this.#addLost(path, row);
+    return this.#archive.add(gmac ? ['range', path, at, true] : ['range', path, at], bytes);
+  }
+
+  #addLost(path: string, row: string): Promise<void> {
     this.#lost += 1;
+    if (this.#lostRows.size < MAX_LOST_ROWS) this.#lostRows.add(row);
     return this.#index.add(['lost', path, row]);
   }
 
   async #flushRanges(): Promise<void> {
-    for (const [path, ranges] of Map.groupBy(this.#ranges.splice(0), (range) => range.path))
+    for (const [path, ranges] of Map.groupBy(this.#ranges.splice(0), ({ ref }) => ref.path))
       await this.#copyRanges(
         path,
         ranges.sort((a, b) => a.at - b.at),
@@ -127,14 +165,17 @@ export class ContentWriter {
     while (this.#files.length > 0) {
       const files = this.#files.splice(0, COPIES_AT_ONCE);
       const copied = await Promise.all(
-        files.map(({ path, generation, sizes }) =>
+        files.map(({ ref, generation }) =>
           this.#bucket && generation
-            ? this.#bucket.copy(copyName(path), generation, sizes)
-            : this.#repository.copy(copyName(path), pathWithin(this.#source.data, path)),
+            ? this.#bucket.copy(copyName(ref.path), generation, ref)
+            : this.#repository.copy(copyName(ref.path), {
+                ...ref,
+                path: pathWithin(this.#source.data, ref.path),
+              }),
         ),
       );
-      for (const [i, file] of files.entries())
-        await (copied[i] ? this.#index.add(['file', file.path]) : this.#addLost(file));
+      for (const [i, { ref, row }] of files.entries())
+        await (copied[i] ? this.#index.add(['file', ref.path]) : this.#addLost(ref.path, row));
     }
   }
 
@@ -145,14 +186,14 @@ export class ContentWriter {
       const isCopied =
         (await repository.copy(copyName(path), null)) ||
         (await repository.copy(copyName(path), (await this.#patiently(read)) ?? null));
-      await (isCopied ? this.#index.add(['file', path]) : this.#addLost({ path, row: capture.disk }));
+      await (isCopied ? this.#index.add(['file', path]) : this.#addLost(path, capture.disk));
     };
     const path = manifestPath(capture.id);
     // A capture that the repository has must not need the host, which may be down.
     const manifest =
       (await Manifest.readFromRepository(repository, capture)) ??
       (await this.#patiently(() => captures.readManifest(capture)));
-    if (manifest === undefined) return this.#addLost({ path, row: capture.disk });
+    if (manifest === undefined) return this.#addLost(path, capture.disk);
     await copy(path, async () => manifest.bytes);
     for (const entry of manifest) await copy(blockPath(entry[1]), () => captures.readBlock(capture, entry));
   }
@@ -162,10 +203,7 @@ export class ContentWriter {
     for (let first = 0; first < ranges.length; first += READS_AT_ONCE) {
       const group = ranges.slice(first, first + READS_AT_ONCE);
       const read = await Promise.all(group.map(({ generation = '', size }) => bucket.read(generation, size)));
-      for (const [i, range] of group.entries())
-        await (read[i]?.length === range.size
-          ? this.#archive.add(['range', range.path, range.at], read[i])
-          : this.#addLost(range));
+      for (const [i, range] of group.entries()) await this.#addRange(range, read[i]);
     }
   }
 
@@ -174,12 +212,8 @@ export class ContentWriter {
     await using file = await open(pathWithin(this.#source.data, path), 'r').catch(ignoreLost);
     for (const { start, end, members } of adjacentRuns(ranges)) {
       const run = file && (await readUpTo(file, start, end - start).catch(ignoreLost));
-      for (const range of members) {
-        const bytes = run?.subarray(range.at - start, range.at - start + range.size);
-        if (bytes?.length === range.size && !isHole(bytes))
-          await this.#archive.add(['range', path, range.at], bytes);
-        else await this.#addLost(range);
-      }
+      for (const range of members)
+        await this.#addRange(range, run?.subarray(range.at - start, range.at - start + range.size));
     }
   }
 }

@@ -147,7 +147,8 @@ export class LoneSnapshots {
       announce: (made) => updateBackup(source.rows, id, () => withPoint(record, made)),
       // Nothing is left in the background, so `write` itself rejects.
       failed: () => undefined,
-      lost: () => losses.push('the server has lost some content: lockholm backup verify names it'),
+      lost: () =>
+        losses.push('the server has lost some content, or found it damaged: lockholm backup verify names it'),
     }).write(true);
     const taken = new Set(captured);
     for (const disk of await capturedTimes(source.rows))

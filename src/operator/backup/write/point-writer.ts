@@ -24,6 +24,7 @@ import type { RepositoryAccess } from '../repository/removals.ts';
 import type { Repository } from '../repository/repository.ts';
 import { endName, numberedName, pointName, putFile, snapshotName } from '../repository/repository.ts';
 import { ContentWriter } from './content.ts';
+import { EarlierRanges } from './earlier-ranges.ts';
 import type { BackupSource, Instant } from './source.ts';
 import { closedSegments, writeJournal, writeRows } from './source.ts';
 import { recopySegments, removeStaleSegments } from './stale-segments.ts';
@@ -46,7 +47,7 @@ export interface PointWriterParts {
   readonly announce: (point: Point) => Promise<void>;
   /** Called when work in the background fails. */
   readonly failed: (error: unknown) => void;
-  /** Called when the server no longer had some content of a point. */
+  /** Called when the server no longer had some content of a point, or found it damaged. */
   readonly lost?: () => void;
 }
 
@@ -82,11 +83,13 @@ export class PointWriter {
   /** Work that may still read files of the data folder. */
   readonly #work = new Set<Promise<unknown>>();
   readonly #cuts = new Set<StoreCut>();
+  readonly #earlier: EarlierRanges;
   #isFirstWrite = true;
 
   constructor(parts: PointWriterParts) {
     this.#parts = parts;
     this.head = parts.head;
+    this.#earlier = new EarlierRanges(parts.repository);
     this.#pending = new Set(this.#headOfThisSeal()?.pending);
   }
 
@@ -213,7 +216,7 @@ export class PointWriter {
       this.#cuts.add(instant.cut);
       const { images, stale } = await source.clusters.take(known, renew, async (image, path) => {
         const copy = numberedName('clusters', number, image.backupId);
-        if (!(await repository.copy(copy, path)))
+        if (!(await repository.copy(copy, { path })))
           throw new BackupError('unavailable', `${path} cannot be read`);
         return { ...image, copy };
       });
@@ -362,7 +365,7 @@ export class PointWriter {
 
   async #copyContent(of: string, name: string, rows: Iterable<Row> | AsyncIterable<Row>): Promise<void> {
     const { repository, source, isLone } = this.#parts;
-    const { lost } = await new ContentWriter(repository, source, name, isLone).write(rows);
+    const { lost } = await new ContentWriter(repository, source, name, isLone, this.#earlier).write(rows);
     this.#pending.delete(of);
     if (lost > 0) this.#parts.lost?.();
   }

@@ -25,7 +25,7 @@ import type { BackupSource } from './source.ts';
 
 const UNUSED_AT_ONCE = 10_000;
 
-export interface KnownSnapshot extends Point {
+export interface KnownSnapshot extends Point, Omit<ContentSummary, 'lost'> {
   /** See `ContentSummary.lost`. Undefined while the content is being copied. */
   readonly lost: number | undefined;
 }
@@ -47,7 +47,8 @@ export async function listSnapshots(
       (await read<Point>(pointName(snapshot.number)))?.id !== snapshot.id
     )
       continue;
-    found.push({ ...snapshot, lost: (await read<ContentSummary>(snapshot.content))?.lost });
+    const content = await read<ContentSummary>(snapshot.content);
+    found.push({ ...content, ...snapshot, lost: content?.lost });
   }
   return found;
 }

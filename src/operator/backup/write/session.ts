@@ -2,12 +2,13 @@
 
 import { DAY_MS } from '../../../core/clock.ts';
 import { assertDefined } from '../../../core/ids.ts';
+import { printable } from '../../../core/printable.ts';
 import type { ClockGuard } from '../../../platform/database/clock-guard.ts';
 import { isoTime } from '../../../platform/service/operator/shapes.ts';
-import { BackupError } from '../errors.ts';
+import { BackupError, ignoreDamage } from '../errors.ts';
 import { getBackup, updateBackup, withoutPointsBefore, withPoint } from '../record.ts';
 import type { RepositoryPlace } from '../repository/access.ts';
-import { type Archive, isOutline, openPoint, readRecords } from '../repository/archive.ts';
+import { type Archive, isOutline, openOutline, openPoint, readRecords } from '../repository/archive.ts';
 import type { Point } from '../repository/point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import type { Repository } from '../repository/repository.ts';
@@ -19,7 +20,7 @@ import {
   readIdentity,
 } from '../repository/repository.ts';
 import { isOfEarlierSeal, openAuthentic, PointWriter } from './point-writer.ts';
-import { listSnapshots, Pruner } from './prune.ts';
+import { type KnownSnapshot, listSnapshots, Pruner } from './prune.ts';
 import type { BackupSource } from './source.ts';
 
 export interface SessionParts extends RepositoryPlace {
@@ -32,6 +33,9 @@ export interface SessionParts extends RepositoryPlace {
 
 /** A snapshot that lacks content is repeated after this time. */
 const RETRY_SNAPSHOT_MS = 3_600_000;
+
+const examplesOf = ({ lostRows }: Pick<KnownSnapshot, 'lostRows'> = {}): string =>
+  lostRows ? ` (${printable(lostRows.join(', '))})` : '';
 
 /** Returns the id of a repository and its newest point. Writes nothing. */
 export async function readHead(repository: Repository, source: BackupSource) {
@@ -213,8 +217,8 @@ export async function openSession(
       if (newest?.lost !== 0 || (now && newest.id === last?.id))
         throw new BackupError(
           'damaged',
-          'the newest snapshot lacks content that the server has lost, so nothing is pruned: ' +
-            'lockholm backup verify names it; restore or delete it',
+          `the newest snapshot lacks content that is lost or damaged${examplesOf(newest)}, so nothing is pruned: ` +
+            'lockholm backup verify names all of it; restore or delete it',
         );
       if (now && unread.length > 0)
         throw new BackupError(
@@ -231,7 +235,15 @@ export async function openSession(
         (each) => each.lost === 0 && (each.number === first || (each.time <= limit && each.number < recent)),
       );
       const record = await getBackup(source.rows, id);
-      if (kept !== undefined && kept.number > (record?.value.firstPoint ?? 1)) await prune(kept);
+      if (kept === undefined || kept.number <= (record?.value.firstPoint ?? 1)) return;
+      // The copies in a bucket that an earlier seal wrote cannot be read, and so not be compared.
+      if (kept.unchecked && (await openOutline(repository, pointName(first)).catch(ignoreDamage)))
+        throw new BackupError(
+          'damaged',
+          `${kept.unchecked} objects or parts of an earlier version have no checksum, and were copied again after the ` +
+            'rotation of the seal, so nothing is pruned: run lockholm storage check, then lockholm backup prune --now',
+        );
+      await prune(kept);
     },
   };
 }

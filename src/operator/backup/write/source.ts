@@ -82,7 +82,7 @@ export async function cutFiles(data: string, journal: FileJournal, store: Store)
       readRanges(data, extent, since?.last ?? { first: extent.last.first, log: 0, bodies: 0 }),
     copySegment(repository, first, kind) {
       const path = segmentPath(JOURNAL_FOLDER, first, kind);
-      return repository.copy(copyName(path), join(data, path));
+      return repository.copy(copyName(path), { path: join(data, path) });
     },
   };
 }

@@ -4,6 +4,7 @@
  */
 import { availableParallelism } from 'node:os';
 import { Worker } from 'node:worker_threads';
+import { assertDefined } from '../../../core/ids.ts';
 import { programFile } from '../../../core/program-file.ts';
 import { release } from '../envelope/release.ts';
 import type { Sink } from '../envelope/sealed-bytes.ts';
@@ -40,6 +41,7 @@ export type BodyRequest = { readonly id: number } & (
 export interface BodyReply {
   readonly id: number;
   readonly digests?: BodyDigests;
+  readonly gmac?: string;
   /** The next bytes for the sink of a body without a path. */
   readonly sealed?: ArrayBuffer[];
   readonly failure?: BodyFailure;
@@ -152,7 +154,8 @@ class ThreadBodyWriter implements BodyWriter {
   readonly #slots: Promise<unknown>[] = Array.from({ length: SLOTS }, () => Promise.resolve());
   readonly #sink: Sink | undefined;
   /** Settles when the sink has taken the bytes of all requests so far. */
-  #relayed: Promise<void> = Promise.resolve();
+  #relayed: Promise<unknown> = Promise.resolve();
+  #gmac: string | undefined;
   #slot = 0;
   #size = 0;
 
@@ -182,9 +185,13 @@ class ThreadBodyWriter implements BodyWriter {
   }
 
   async finish(sealedManifest: Uint8Array): Promise<undefined> {
-    await this.#send({ do: 'finish', sealedManifest, id: this.#id });
+    this.#gmac = (await this.#send({ do: 'finish', sealedManifest, id: this.#id })).gmac;
     await this.#sink?.finish();
     this.#thread.release(this.#id, this.#memory);
+  }
+
+  gmac(): string {
+    return assertDefined(this.#gmac, 'checksum');
   }
 
   async abort(): Promise<void> {
@@ -228,19 +235,21 @@ class ThreadBodyWriter implements BodyWriter {
   }
 
   /** If the request fails, the caller that awaits the reply gets the error, and so does every later call. */
-  #send(request: BodyRequest): Promise<unknown> {
+  #send(request: BodyRequest): Promise<BodyReply> {
     const reply = this.#thread.call(request);
     reply.catch(() => undefined);
     const sink = this.#sink;
     if (sink === undefined) return reply;
-    this.#relayed = this.#relayed.then(async () => {
+    const relayed = this.#relayed.then(async () => {
       for (const memory of (await reply).sealed ?? []) {
         const bytes = Buffer.from(memory);
         await sink.write(bytes);
         release(bytes);
       }
+      return reply;
     });
-    this.#relayed.catch(() => undefined);
-    return this.#relayed;
+    relayed.catch(() => undefined);
+    this.#relayed = relayed;
+    return relayed;
   }
 }

@@ -58,7 +58,7 @@ async function performNext(
     case 'finish':
       await writer.finish(request.sealedManifest);
       bodies.delete(request.id);
-      return { sealed: sealed.splice(0) };
+      return { sealed: sealed.splice(0), gmac: writer.gmac() };
   }
 }
 

@@ -13,6 +13,8 @@ export interface BodyWriter {
   digests(): BodyDigests | Promise<BodyDigests>;
   /** See `SealedFile.finish`. */
   finish(sealedManifest: Uint8Array): Promise<Buffer | undefined>;
+  /** See `SealedFile.gmac`. */
+  gmac(): string;
   /** Removes what was written. */
   abort(): Promise<void>;
 }
@@ -28,6 +30,7 @@ export function createBodyWriter({ md5, checksums, ...options }: BodyWriterOptio
     },
     digests: () => digester.digests(),
     finish: (sealedManifest) => file.finish(sealedManifest),
+    gmac: () => file.gmac(),
     abort: () => file.abort(),
   };
 }

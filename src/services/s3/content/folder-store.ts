@@ -14,6 +14,7 @@ export const folderStore = (files: ObjectFiles, packs: Packs, threads: BodyThrea
     return {
       write: (piece) => writer.write(piece),
       digests: () => writer.digests(),
+      gmac: () => writer.gmac(),
       abort: () => writer.abort(),
       async finish(sealedManifest) {
         const small = await writer.finish(sealedManifest);

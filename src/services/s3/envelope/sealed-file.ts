@@ -2,6 +2,7 @@
  * Writes a sealed object: the header, the chunks as they arrive, and the sealed manifest. The file has no effect until
  * a row refers to it. `finish` makes it durable, except for a small object, which goes into a pack.
  */
+import { Gmac } from '../../../core/gmac.ts';
 import { takeRandom } from '../../../core/random-pool.ts';
 import { Batch } from './batch.ts';
 import type { ObjectBinding } from './binding.ts';
@@ -50,6 +51,7 @@ export class SealedFile {
   readonly #ownFile: boolean;
   readonly #streamKey: Uint8Array;
   readonly #sealer: ChunkSealer;
+  readonly #gmac = new Gmac();
   #ready = new Batch(BATCH_MEMORY);
   /** The batch that is being written, or the last one. */
   #written: Batch | undefined;
@@ -75,13 +77,21 @@ export class SealedFile {
     this.#ready.add(sealedManifest);
     this.#streamKey.fill(0);
     const isSmall = this.#written === undefined && this.#ready.size <= PACKED_MAX;
-    if (isSmall && !this.#ownFile) return this.#ready.bytes;
+    if (isSmall && !this.#ownFile) {
+      this.#gmac.update(this.#ready.bytes);
+      return this.#ready.bytes;
+    }
     await this.#flush();
     await this.#writing;
     this.#ready.release();
     this.#written?.release();
     await this.#sink.finish();
     return undefined;
+  }
+
+  /** Returns the checksum of all sealed bytes. It can be called only once, after `finish`. */
+  gmac(): string {
+    return this.#gmac.digest();
   }
 
   /** Removes what was written. */
@@ -93,6 +103,7 @@ export class SealedFile {
 
   /** Waits for the previous write, then starts writing the current batch. */
   async #flush(): Promise<void> {
+    this.#gmac.update(this.#ready.bytes);
     await this.#writing;
     const batch = this.#ready;
     this.#ready = this.#written ?? new Batch(BATCH_MEMORY);

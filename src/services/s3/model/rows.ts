@@ -79,6 +79,8 @@ export interface ObjectParts {
 export interface ObjectRow {
   /** Identifies the stored content, or the part list of a multipart object. */
   readonly generation: string;
+  /** The checksum of that content as it is stored, for backups. Absent in rows of earlier releases. */
+  readonly gmac?: string;
   readonly size: number;
   readonly modified: number;
   readonly wrap: Wrap;
@@ -163,13 +165,15 @@ export const bindingOf = (bucket: string, key: string, generation: string): Obje
 /** Returns where the content of an object or a part is stored. For a multipart object, that is its part list. */
 export const contentFile = ({
   generation,
+  gmac,
   place,
   parts,
   size,
-}: Pick<ObjectRow, 'generation' | 'place' | 'parts' | 'size'>): FileRef => ({
+}: Pick<ObjectRow, 'generation' | 'gmac' | 'place' | 'parts' | 'size'>): FileRef => ({
   path: place ? `objects/packs/${place.pack}` : `objects/${generation.slice(0, 2)}/${generation}`,
   range: place ?? 'whole',
   isList: parts !== undefined,
+  ...(gmac && { gmac }),
   ...(place ? { generation } : { sizes: sealedSizes(parts?.list ?? size) }),
 });
 

@@ -57,6 +57,7 @@ export function bucketStore(
       return {
         write: (piece) => writer.write(piece),
         digests: () => writer.digests(),
+        gmac: () => writer.gmac(),
         abort: () => writer.abort(),
         finish: async (sealedManifest) => void (await writer.finish(sealedManifest)),
       };

@@ -95,8 +95,9 @@ export async function joinParts(
 
   const generation = s3.content.newName();
   const binding = bindingOf(bucket.id, key, generation);
-  const parts = found.map(({ generation: name, number, size: bytes }) => ({
+  const parts = found.map(({ generation: name, number, size: bytes, row: { value } }) => ({
     generation: name,
+    ...(value.gmac && { gmac: value.gmac }),
     number,
     size: bytes,
   }));

@@ -47,7 +47,7 @@ export async function putPart(
   const kept = keptAlgorithm(upload);
   const digests = digestsFor(checks, hasMd5Etag, kept);
   const body = { payload, checks, digests, generation, binding, reservation, ownFile: true };
-  const { manifest, checksums } = await writeSealed(body, objectKey, s3);
+  const { manifest, checksums, gmac } = await writeSealed(body, objectKey, s3);
   const etag = etagOf(hasMd5Etag ? 'AES256' : 'aws:kms', manifest);
   const withChecksum = (algorithm: Algorithm | undefined): PartHead => {
     const checksum = checksums.find((each) => each.algorithm === algorithm);
@@ -59,6 +59,7 @@ export async function putPart(
   const value: PartRow = {
     ...copied,
     generation,
+    gmac,
     head: sealPartHead(headKey, binding, withChecksum(kept)),
     modified: call.time,
     size: manifest.size,

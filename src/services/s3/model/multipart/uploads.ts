@@ -52,6 +52,8 @@ export type StoredUpload = Stored<UploadRow>;
 
 export interface PartRow extends CopiedFrom {
   readonly generation: string;
+  /** See `ObjectRow.gmac`. */
+  readonly gmac?: string;
   readonly size: number;
   readonly modified: number;
   readonly head: string;

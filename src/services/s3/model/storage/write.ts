@@ -49,6 +49,8 @@ export interface SealedContent {
   readonly manifest: Manifest;
   /** All checksums that were computed over the plaintext. */
   readonly checksums: readonly Checksum[];
+  /** See `ObjectRow.gmac`. */
+  readonly gmac: string;
   /** The location of a small object in its pack. It must be durable before a row refers to it. */
   readonly packed: Packed | undefined;
 }
@@ -247,7 +249,7 @@ async function writeLayer(
     checkDigests(computed, checks, payload.trailers);
     const described = describe(size, computed);
     const packed = await writer.finish(endStream(objectKey, binding, stream, described.manifest));
-    return { generation, ...described, packed };
+    return { generation, ...described, gmac: writer.gmac(), packed };
   } catch (error) {
     await writer.abort();
     throw isConnectionReset(error) ? incompleteBody() : error;

@@ -93,7 +93,7 @@ async function replaceRow(
   // The body may have taken long, and another bucket may have the name now.
   const bucket = await getBucket(s3.rows, name);
   if (bucket === undefined || bucket.value.key !== known?.value.key) throw noSuchBucket(name);
-  const { generation, manifest, packed } = written;
+  const { generation, gmac, manifest, packed } = written;
   // Members are in sorted order, which canonical-json.ts encodes faster.
   const { checksum } = multipart ?? manifest;
   const described = { ...(checksum && { checksum: kindOf(checksum) }), ...head };
@@ -130,6 +130,7 @@ async function replaceRow(
       s3.clock.now(),
     ),
     generation,
+    gmac,
     head: sealed,
     ...(lock && { lock }),
     modified: call.time,

@@ -1,0 +1,80 @@
+/** The server's disk returns other bytes of the right size. */
+import assert from 'node:assert/strict';
+import { hash } from 'node:crypto';
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { Gmac } from '../../src/core/gmac.ts';
+import { verifyRepository } from '../../src/operator/backup/verify.ts';
+import { listSnapshots } from '../../src/operator/backup/write/prune.ts';
+import { openSession } from '../../src/operator/backup/write/session.ts';
+import { openRows } from '../../src/platform/database/rows.ts';
+import { row } from '../database/fixtures.ts';
+import { setUp } from './fixture.ts';
+
+const PATH = 'notes/1';
+const range = { at: 0, size: PATH.length };
+const gmac = new Gmac().update(Buffer.from(PATH)).digest();
+
+test('a checksum is the key and the tag of GMAC, however the bytes are divided', () => {
+  // The tag is from `openssl mac -cipher AES-128-GCM ... GMAC`.
+  const text = Buffer.from(
+    '000102030405060708090a0b0c0d0e0f43f2e2e8cfa5eb2b7408d3745e1c5478',
+    'hex',
+  ).toString('base64');
+  assert.equal(new Gmac(text).update(Buffer.from('sealed')).update(Buffer.from(' bytes')).digest(), text);
+});
+
+for (const [name, ref] of Object.entries({
+  file: { gmac },
+  range: { gmac, range },
+  hash: { sha256: hash('sha256', PATH) },
+}))
+  test(`a first copy that does not match its row is not kept: ${name}`, async (t) => {
+    const { change, open, folder, source, check } = await setUp(t);
+    await change(ref);
+    await writeFile(join(source.data, PATH), 'notes/X');
+    await (await open()).save(true);
+    assert.match(
+      (await verifyRepository(folder)).losses.join(),
+      /note a, which the server had lost or found damaged/,
+    );
+    await writeFile(join(source.data, PATH), PATH);
+    await (await open()).save(true);
+    await check();
+  });
+
+for (const isRestarted of [false, true])
+  test(`without a checksum, a range must equal its earlier copy${isRestarted ? ', after restarts too' : ''}`, async (t) => {
+    const { change, open, folder, source, store, restore } = await setUp(t);
+    const first = await open();
+    const save = async (withSnapshot: boolean) => (isRestarted ? await open() : first).save(withSnapshot);
+    await save(true);
+    await change({ range });
+    await save(false);
+    await writeFile(join(source.data, PATH), 'notes/X');
+    await store.commit({ put: [row('a', 2, JSON.stringify({ path: PATH, range }), 'note')] });
+    for (const withSnapshot of [false, true, true]) await save(withSnapshot);
+    assert.deepEqual((await listSnapshots(folder, source)).at(-1)?.lostRows, ['note a']);
+    assert.deepEqual((await restore()).losses, []);
+    assert.equal(await readFile(join(source.data, 'restored', PATH), 'utf8'), PATH);
+  });
+
+test('copies without a checksum displace those of an earlier seal only on command', async (t) => {
+  const { change, open, folder, source, store, clock } = await setUp(t);
+  await change();
+  await (await open()).save(true);
+  const outline = async (name: string) =>
+    name.endsWith('01') ? { seal: 1, text: '{"hash":""}' } : undefined;
+  const rows = await openRows(store, source.authenticator);
+  const guard = { check: async () => undefined };
+  const parts = { source: { ...source, rows }, path: '', days: () => 0, continues: () => undefined, guard };
+  const { repository } = (await open(Infinity, false, { outline })).pruner;
+  const { maintain, writer } = await openSession(parts, repository, assert.ifError);
+  const write = async (withSnapshot: boolean) => void (await writer.write(withSnapshot));
+  clock.time += 25 * 3_600_000;
+  await assert.rejects(maintain(write, false), /no checksum.*prune --now/);
+  assert.equal((await listSnapshots(folder, source)).length, 2);
+  await maintain(write, true);
+  assert.equal((await listSnapshots(folder, source)).length, 1);
+});
