@@ -1,5 +1,6 @@
-/** AES-256-GCM with 128-bit tags (SP 800-38D). Every format here stores the ciphertext followed by the tag. */
-import { type CipherKey, createCipheriv, createDecipheriv } from 'node:crypto';
+/** AES-256-GCM with 128-bit tags (SP 800-38D), and GMAC. Every format here stores the ciphertext followed by the tag. */
+import { type CipherGCM, type CipherKey, createCipheriv, createDecipheriv } from 'node:crypto';
+import { takeRandom } from './random-pool.ts';
 
 export const GCM_NONCE_SIZE = 12;
 export const GCM_TAG_SIZE = 16;
@@ -60,5 +61,35 @@ export function gcmOpen(
   } catch {
     plaintext.fill(0);
     return undefined;
+  }
+}
+
+const GMAC_KEY_SIZE = 16;
+
+/**
+ * A checksum of stored bytes that their store cannot forge, because it never sees the random key. It is about as fast as
+ * a CRC. The text is the base64 of the key and the tag (docs/formats/stored-object.md, "Checksum").
+ */
+export class Gmac {
+  readonly #key: Buffer;
+  readonly #cipher: CipherGCM;
+
+  /** Given an earlier checksum, it takes that one's key, so that the same bytes give the same text. */
+  constructor(earlier?: string) {
+    this.#key = earlier
+      ? Buffer.from(earlier, 'base64').subarray(0, GMAC_KEY_SIZE)
+      : takeRandom(GMAC_KEY_SIZE);
+    this.#cipher = createCipheriv('aes-128-gcm', this.#key, FIXED_NONCE, options);
+  }
+
+  update(bytes: Uint8Array): this {
+    this.#cipher.setAAD(bytes);
+    return this;
+  }
+
+  /** It can be called only once. */
+  digest(): string {
+    this.#cipher.final();
+    return Buffer.concat([this.#key, this.#cipher.getAuthTag()]).toString('base64');
   }
 }

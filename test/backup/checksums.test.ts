@@ -4,7 +4,7 @@ import { hash } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { Gmac } from '../../src/core/gmac.ts';
+import { Gmac } from '../../src/core/gcm.ts';
 import { verifyRepository } from '../../src/operator/backup/verify.ts';
 import { listSnapshots } from '../../src/operator/backup/write/prune.ts';
 import { openSession } from '../../src/operator/backup/write/session.ts';
@@ -78,3 +78,20 @@ test('copies without a checksum displace those of an earlier seal only on comman
   await maintain(write, true);
   assert.equal((await listSnapshots(folder, source)).length, 1);
 });
+
+for (const kind of ['log', 'bodies'])
+  test(`a damaged journal file does not displace the points that have its bytes: ${kind}`, async (t) => {
+    const { change, open, source, check } = await setUp(t);
+    await (await open()).save(true);
+    while (source.journal.lastSegment === 0) await change();
+    await (await open()).save(false);
+    const file = join(source.data, `journal/000000000000.${kind}`);
+    const bytes = await readFile(file);
+    await writeFile(file, bytes.with(300, ~bytes.readUInt8(300)));
+    await assert.rejects((await open()).save(true), /journal is damaged.*000000000000/);
+    await (await open()).save(false);
+    await check();
+    await writeFile(file, bytes);
+    await (await open()).save(true);
+    await check();
+  });

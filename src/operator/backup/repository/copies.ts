@@ -2,7 +2,7 @@
 
 import { createHash } from 'node:crypto';
 import { open } from 'node:fs/promises';
-import { Gmac } from '../../../core/gmac.ts';
+import { Gmac } from '../../../core/gcm.ts';
 import type { FileRef } from '../../../platform/database/table.ts';
 import { damagedFile, missingFile } from '../errors.ts';
 import { readUpTo } from './folder.ts';

@@ -1,7 +1,7 @@
 /** Copies the content that the rows of a point or a snapshot name. */
 
 import { open } from 'node:fs/promises';
-import { Gmac } from '../../../core/gmac.ts';
+import { Gmac } from '../../../core/gcm.ts';
 import { EngineError } from '../../../engine/protocol/messages.ts';
 import { BucketError } from '../../../platform/bucket/errors.ts';
 import type { Row } from '../../../platform/database/contract.ts';

@@ -7,6 +7,7 @@ import type { Clock } from '../../../core/clock.ts';
 import type { ServerJournal } from '../../../platform/audit/contract.ts';
 import type { FileJournal, JournalExtent, SegmentExtent } from '../../../platform/audit/journal/journal.ts';
 import { type FileKind, segmentPath } from '../../../platform/audit/journal/segment-file.ts';
+import { scanSegment } from '../../../platform/audit/journal/segment-scan.ts';
 import type { Row, Store, StoreCut } from '../../../platform/database/contract.ts';
 import { macText } from '../../../platform/database/row-content.ts';
 import type { RowAuthenticator, Rows, Stored } from '../../../platform/database/rows-contract.ts';
@@ -17,7 +18,7 @@ import { JOURNAL_FOLDER } from '../../data-files.ts';
 import type { Domain } from '../../domain-keys/domain.ts';
 import { BackupError } from '../errors.ts';
 import type { ArchiveWriter } from '../repository/archive.ts';
-import { COPY_CHUNK } from '../repository/copies.ts';
+import { COPY_CHUNK, ignoreLost } from '../repository/copies.ts';
 import { readUpTo } from '../repository/folder.ts';
 import type { Point } from '../repository/point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
@@ -75,13 +76,18 @@ export async function cutFiles(data: string, journal: FileJournal, store: Store)
   // Between the microtasks that complete an append, the journal's size and its last event disagree.
   await nextTurn();
   const { extent } = journal;
+  let scanned: number | undefined;
   return {
     extent,
     cut: await store.cut(),
     ranges: (since) =>
       readRanges(data, extent, since?.last ?? { first: extent.last.first, log: 0, bodies: 0 }),
-    copySegment(repository, first, kind) {
+    async copySegment(repository, first, kind) {
       const path = segmentPath(JOURNAL_FOLDER, first, kind);
+      if (await repository.copy(copyName(path), null)) return true;
+      // The copy will displace the bytes in older points, and a restored server does not start with a damaged segment.
+      if (scanned !== first) await scanSegment(join(data, JOURNAL_FOLDER), first, false).catch(ignoreLost);
+      scanned = first;
       return repository.copy(copyName(path), { path: join(data, path) });
     },
   };

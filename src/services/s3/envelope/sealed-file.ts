@@ -2,7 +2,7 @@
  * Writes a sealed object: the header, the chunks as they arrive, and the sealed manifest. The file has no effect until
  * a row refers to it. `finish` makes it durable, except for a small object, which goes into a pack.
  */
-import { Gmac } from '../../../core/gmac.ts';
+import { Gmac } from '../../../core/gcm.ts';
 import { takeRandom } from '../../../core/random-pool.ts';
 import { Batch } from './batch.ts';
 import type { ObjectBinding } from './binding.ts';
