@@ -194,7 +194,7 @@ export class PostgresStore implements Store {
   }
 
   async #readHead(database: Queryable): Promise<Head> {
-    const sql = 'SELECT * FROM lockholm.checked_head($1, $2, $3)';
+    const sql = 'SELECT position, mark, pruned, schema FROM lockholm.checked_head($1, $2, $3)';
     return this.#witness.see(only(await database.query<Head>(sql, this.#expectedHead())));
   }
 
