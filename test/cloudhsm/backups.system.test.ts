@@ -1,6 +1,6 @@
 /** Scheduled work on backups: daily ones, expiry and destruction, with their journal entries. */
 import assert from 'node:assert/strict';
-import { readdirSync } from 'node:fs';
+import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
@@ -73,6 +73,20 @@ test('a deleted backup is destroyed after seven days unless it was restored', as
   await assert.rejects(hsm.call('RestoreBackup', { BackupId: gone }), {
     code: 'CloudHsmResourceNotFoundException',
   });
+});
+
+test('a backup whose erasure has begun cannot be restored, and is destroyed later', async () => {
+  const [, BackupId = ''] = await backups('READY');
+  await hsm.call('DeleteBackup', { BackupId });
+  // The host cannot unlink a folder.
+  const file = join(hsm.data, 'hsm-backups', BackupId);
+  rmSync(file);
+  mkdirSync(join(file, 'obstacle'), { recursive: true });
+  await passDays(7.5);
+  await assert.rejects(hsm.call('RestoreBackup', { BackupId }), /already being destroyed/);
+  rmSync(file, { recursive: true });
+  await passDays(0.5);
+  assert.ok((await backups('DELETED')).includes(BackupId));
 });
 
 test('a clock that jumps ahead destroys nothing', async () => {

@@ -123,7 +123,9 @@ test('the file of a deleted backup is erased when its host is back, and stays re
     machines: ['near', 'far'],
   };
   let stored = { id: 'row', value };
+  let isChangedMeanwhile = true;
   const commit = async ({ put }: RowsChange) => {
+    if (isChangedMeanwhile) throw new Error('conflict');
     stored = { ...stored, value: put?.[0]?.value as typeof value };
   };
   const partsWith = (client: HostClient) => {
@@ -133,7 +135,12 @@ test('the file of a deleted backup is erased when its host is back, and stays re
     return { host, backups, rows: { commit }, events: { commit } } as unknown as CloudHsm;
   };
   const outcome = () => [stored.value.state, stored.value.machines, near.hasFile(), far.hasFile()];
-  await destroyBackup({ ...place, backupId } as BackupTimer, 1, partsWith(await near.connect()));
+  const parts = partsWith(await near.connect());
+  const destroy = () => destroyBackup({ ...place, backupId } as BackupTimer, 1, parts);
+  await assert.rejects(destroy(), /conflict/);
+  assert.ok(near.hasFile(), 'a RestoreBackup that came first must find the file');
+  isChangedMeanwhile = false;
+  await destroy();
   assert.deepEqual(outcome(), ['DELETED', ['far'], false, true]);
   await eraseLeftBackups(partsWith(await far.connect()));
   assert.deepEqual(outcome(), ['DELETED', [], false, false]);

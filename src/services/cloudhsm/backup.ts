@@ -48,6 +48,8 @@ export interface BackupRecord extends AccountRegion {
   readonly created: number;
   /** When the backup will be destroyed, or was. */
   readonly deletion?: number;
+  /** Set before its first file is erased. It can then no longer be restored. */
+  readonly isErasing?: true;
   readonly neverExpires: boolean;
   readonly hsmType: string;
   readonly mode: ClusterMode;
@@ -83,8 +85,8 @@ export const hsmBackupTable = defineTable<BackupRecord>({
   onReset: 'keep',
   token: 'none',
   files: {
-    of: ({ id, state, content, elsewhere }) =>
-      content === undefined || state === 'DELETED' || elsewhere !== undefined
+    of: ({ id, state, content, elsewhere, isErasing }) =>
+      content === undefined || state === 'DELETED' || isErasing || elsewhere !== undefined
         ? []
         : [{ path: `${HSM_BACKUPS_FOLDER}/${id}`, range: 'whole', isList: false, sha256: content.sha256 }],
   },

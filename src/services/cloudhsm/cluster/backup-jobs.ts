@@ -1,6 +1,7 @@
 /** The jobs of backups. Each reads its row again, and does nothing if the work was done or cancelled. */
 
 import { DAY_MS } from '../../../core/clock.ts';
+import { assertDefined } from '../../../core/ids.ts';
 import { HsmError } from '../../../hsm/protocol/errors.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import {
@@ -137,7 +138,14 @@ async function giveUp(stored: StoredBackup, parts: CloudHsm): Promise<void> {
 export async function destroyBackup(timer: BackupTimer, now: number, parts: CloudHsm): Promise<void> {
   const stored = await parts.backups.get(timer, timer.backupId);
   if (stored?.value.state !== 'PENDING_DELETION' || (stored.value.deletion ?? now + 1) > now) return;
-  await erase(stored, now, parts);
+  await condemn(stored, now, parts);
+}
+
+/** Commits before it erases, so that a call which keeps the backup either comes first or is refused. */
+async function condemn(stored: StoredBackup, now: number, parts: CloudHsm): Promise<void> {
+  await parts.rows.commit(putBackup(stored, { state: 'PENDING_DELETION', deletion: now, isErasing: true }));
+  const condemned = await parts.backups.get(stored.value, stored.value.id);
+  await erase(assertDefined(condemned, 'backup'), now, parts);
 }
 
 /** A machine that cannot be reached keeps its file, and stays in the row until `eraseLeftBackups` has erased that. */
@@ -200,11 +208,11 @@ export async function expireBackups(timer: ClusterTimer, now: number, parts: Clo
   const cluster = await parts.clusters.get(timer, timer.clusterId);
   if (cluster === undefined) return;
   const oldest = now - cluster.value.retentionDays * DAY_MS;
-  const ready = (await parts.backups.ofCluster(timer, timer.clusterId)).filter(
-    ({ value }) => value.state === 'READY',
-  );
-  for (const stored of ready.slice(1))
-    if (!stored.value.neverExpires && stored.value.created < oldest) await erase(stored, now, parts);
+  const backups = await parts.backups.ofCluster(timer, timer.clusterId);
+  const ready = backups.filter(({ value }) => value.state === 'READY');
+  const expired = ready.slice(1).filter(({ value }) => !value.neverExpires && value.created < oldest);
+  const interrupted = backups.filter(({ value }) => value.isErasing && value.state !== 'DELETED');
+  for (const stored of [...interrupted, ...expired]) await condemn(stored, now, parts);
 }
 
 const backupEvent = (backup: BackupRecord, name: ClusterEventName): ClusterEvent => ({

@@ -15,6 +15,7 @@ export const restoreBackup = operation('RestoreBackup', {
     const { value } = backup;
     if (value.state !== 'PENDING_DELETION')
       throw invalidRequest(`The backup ${value.id} is in state ${value.state}, not PENDING_DELETION.`);
+    if (value.isErasing) throw invalidRequest(`The backup ${value.id} is already being destroyed.`);
     const { deletion: _deletion, ...kept } = value;
     const restored = { ...kept, state: 'READY' } as const;
     await call.commit(replaceBackup(backup, restored));
