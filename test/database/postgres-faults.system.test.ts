@@ -130,16 +130,18 @@ async function loseCommitsOf(work: () => Promise<unknown>): Promise<void> {
 
 test('lost commits are detected, even after another node has reused their positions', async (t) => {
   const url = await postgres.createDatabase();
-  const [reader, writer] = [await open(t, url), await open(t, url)];
+  const [reader, caching, writer] = [await open(t, url), await open(t, url), await open(t, url)];
   await writer.commit({ put: [row('kept')] });
   await loseCommitsOf(async () => {
     await writer.commit({ put: [row('lost')] });
     assert.equal(await reader.position(), '2');
+    assert.ok(await caching.get('key', 'lost'));
   });
   const newcomer = await open(t, url);
   for (const id of ['x', 'y']) await newcomer.commit({ put: [row(id)] });
 
   await assert.rejects(writer.commit({ put: [row('late')] }), isCode('corrupt'));
+  await assert.rejects(caching.position(), /has lost acknowledged commits/);
   await assert.rejects(reader.position(), /has lost acknowledged commits/);
   await assert.rejects(reader.get('key', 'kept'), isCode('corrupt'));
   assert.equal((await reader.failed).code, 'corrupt');

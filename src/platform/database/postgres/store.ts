@@ -28,7 +28,13 @@ interface Head extends Mark {
   readonly schema: number;
 }
 
+interface NoRow {
+  readonly version: null;
+}
+
 const ROWS = 'SELECT tbl AS "table", id, version::float8, content, mac FROM lockholm.stored_row';
+const ROW_WITH_HEAD = `SELECT position, mark, version::float8, content, mac FROM lockholm.checked_head($1, $2, $3)
+  LEFT JOIN lockholm.stored_row ON tbl = $4 AND stored_row.id = $5`;
 const ON_PRIMARY = 'lockholm.require_primary()';
 const IN_PREFIX = `${ON_PRIMARY} AND tbl = $1 AND id >= $2 AND ($3::text IS NULL OR id < $3)`;
 /** The join yields one row without an entry if nothing has changed, and no row if the position is out of reach. */
@@ -88,14 +94,15 @@ export class PostgresStore implements Store {
     return this.#witness;
   }
 
-  async get(table: TableName, id: string) {
+  /** The row may stay in a cache, so the node must notice the loss of its commit. It is therefore read with the head. */
+  async get(table: TableName, id: string): Promise<Row | undefined> {
     checkTable(table);
     checkId(id);
-    const [row] = await this.database.query<Row>(`${ROWS} WHERE ${ON_PRIMARY} AND tbl = $1 AND id = $2`, [
-      table,
-      id,
-    ]);
-    return row;
+    const values = [...this.#expectedHead(), table, id];
+    const found = only(await this.database.query<Mark & (Row | NoRow)>(ROW_WITH_HEAD, values));
+    this.#witness.see({ position: found.position, mark: found.mark });
+    if (found.version === null) return undefined;
+    return { table, id, version: found.version, content: found.content, mac: found.mac };
   }
 
   async getTogether(refs: readonly RowRef[]) {
