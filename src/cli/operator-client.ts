@@ -22,7 +22,7 @@ export async function callOperator<Output>(
   silentMs = SILENT_MS,
   signal?: AbortSignal,
 ): Promise<Output> {
-  const call = { path: `/${operation}`, body: JSON.stringify(input), silentMs, signal };
+  const call = { method: 'POST', path: `/${operation}`, body: JSON.stringify(input), silentMs, signal };
   const { status, body } = await post(data, call).catch((error) => {
     throw error instanceof Failure ? error : unreachable(data, error as NodeJS.ErrnoException);
   });
@@ -48,6 +48,14 @@ export const sealedHint = (data: string): Promise<string> =>
     () => '',
   );
 
+/** Returns why the server on `data` is not ready, if it gives a reason. Unlike a call, this needs no database. Never rejects. */
+export const unreadyReason = (data: string): Promise<string | undefined> =>
+  post(data, { method: 'GET', path: '/healthz', body: '', silentMs: 2000, signal: undefined })
+    .then(({ status, body }) =>
+      status === 503 ? (JSON.parse(body) as { reason?: string }).reason : undefined,
+    )
+    .catch(() => undefined);
+
 /** A call that the server refused. */
 export class OperatorFailure extends Failure {
   readonly code: string | undefined;
@@ -58,6 +66,7 @@ export class OperatorFailure extends Failure {
 }
 
 interface OperatorCall {
+  readonly method: string;
   readonly path: string;
   readonly body: string;
   readonly silentMs: number;
@@ -86,14 +95,14 @@ async function requireFolder(data: string): Promise<void> {
   }
 }
 
-function send(socketPath: string, { path, body, silentMs, signal }: OperatorCall): Promise<Answer> {
+function send(socketPath: string, { method, path, body, silentMs, signal }: OperatorCall): Promise<Answer> {
   return new Promise((resolve, reject) => {
     const headers = {
       'Content-Type': 'application/json',
       'Content-Length': Buffer.byteLength(body),
       'User-Agent': 'lockholm',
     };
-    const call = request({ socketPath, path, method: 'POST', headers, signal, agent: false }, (reply) => {
+    const call = request({ socketPath, path, method, headers, signal, agent: false }, (reply) => {
       readText(reply).then((text) => resolve({ status: reply.statusCode ?? 0, body: text }), reject);
     });
     call.on('error', reject);

@@ -1,12 +1,15 @@
 import type { Command } from 'commander';
 import { DAY_MS } from '../core/clock.ts';
+import { problemRows } from '../operator/monitoring/problems.ts';
 import type { Status } from '../operator/operations/get-status.ts';
+import { DATABASE_SILENT } from '../platform/database/catch-up.ts';
 import { checkpointLines } from './audit/checkpoint.ts';
 import { EXIT_FAILURE, Failure } from './failure.ts';
 import { clustersText, keyStoresText } from './hsm-status.ts';
-import { callOperator } from './operator-client.ts';
+import { callOperator, OperatorFailure, unreadyReason } from './operator-client.ts';
 import { printFacts, printJson } from './output.ts';
 import { addServerOptions } from './program.ts';
+import { readableSize } from './progress.ts';
 import { sealAdvice } from './seal/show.ts';
 import { lockholmVersion } from './version.ts';
 
@@ -22,7 +25,11 @@ export function registerStatus(program: Command): void {
     .description('show the status of a server, and what its operator has to do')
     .option('--check', 'show only the problems, and exit with 1 if there are any');
   addServerOptions(command).action(async (options: Options) => {
-    const status = await callOperator<Status>(options.data, 'GetStatus', {});
+    const status = await callOperator<Status>(options.data, 'GetStatus', {}).catch(async (error: unknown) => {
+      const isOutage =
+        error instanceof OperatorFailure && (await unreadyReason(options.data)) === DATABASE_SILENT;
+      throw isOutage ? showOutage(options) : error;
+    });
     try {
       showStatus(status, options);
     } catch (error) {
@@ -38,6 +45,16 @@ function showStatus(status: Status, { json, check }: Options): void {
   if (status.Backup.Problem !== undefined) process.exitCode = EXIT_FAILURE;
   if (check && status.Problems.length > 0)
     throw new Failure(`The server needs attention: ${status.Problems.map(({ Kind }) => Kind).join(', ')}.`);
+}
+
+/** Prints the one problem that a node can report without its database, and returns the command's failure. */
+function showOutage({ json }: Options): Failure {
+  const Kind = 'DatabaseUnavailable';
+  const { level, summary, advice } = problemRows[Kind];
+  const Problems = [{ Kind, Level: level, Summary: summary, Detail: DATABASE_SILENT, Advice: advice }];
+  if (json) printJson({ Problems });
+  else printFacts([['problems', ...problemsText({ Problems })]]);
+  return new Failure('The node runs, but the rest of its status needs the database.');
 }
 
 const otherVersion = ({ Version }: Status, cause: unknown): Failure =>
@@ -62,6 +79,7 @@ const factsOf = (status: Status): readonly Fact[] => [
   ['metrics', ...(status.AdminEndpoint === undefined ? [] : [`${status.AdminEndpoint}/metrics`])],
   ['started', `${status.Started} (${duration(status.UptimeSeconds)} ago)`],
   ['nodes', ...(status.Nodes ?? []).map(nodeText)],
+  ['database', ...databaseText(status)],
   ['data', status.DataFolder],
   ['objects', ...(status.ObjectBucket === undefined ? [] : [status.ObjectBucket])],
   ['seal', sealText(status), ...sealAdvice(status.SealState)],
@@ -90,7 +108,14 @@ const nodeText = ({
 }: NonNullable<Status['Nodes']>[number]): string =>
   `${State}${IsThis ? ' (this one)' : ''}: ${Name} on ${Host}, release ${Release}, last seen ${LastSeen}`;
 
-const problemsText = ({ Problems }: Status): readonly string[] =>
+function databaseText({ Database }: Status): readonly string[] {
+  if (Database === undefined) return [];
+  const { Url, Space } = Database;
+  if (Space === undefined) return [Url];
+  return [Url, `${readableSize(Space.FreeBytes)} free of ${readableSize(Space.Bytes)} (store-size)`];
+}
+
+const problemsText = ({ Problems }: Pick<Status, 'Problems'>): readonly string[] =>
   Problems.length === 0
     ? ['none']
     : Problems.flatMap(({ Kind, Level, Summary, Detail, Advice }) => [

@@ -8,7 +8,7 @@ import { addressText } from '../hsm/client/address.ts';
 import type { Status } from '../operator/operations/get-status.ts';
 import { addProfileOptions, findServer, type ProfileOptions, selectProfile } from './api-profile.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
-import { callOperator, sealedHint } from './operator-client.ts';
+import { callOperator, sealedHint, unreadyReason } from './operator-client.ts';
 import { printJson } from './output.ts';
 import { addServerOptions, type Flags, givenFlags } from './program.ts';
 
@@ -68,9 +68,9 @@ async function untilReady(options: Options, configured: string, hasData: boolean
     } catch (error) {
       if (performance.now() + POLL_MS <= deadline) continue;
       const hint = usesSocket ? '' : await sealedHint(options.data);
-      throw new Failure(
-        `The server at ${endpoint} is not ready after ${seconds} s: ${messageOf(error)}${hint}`,
-      );
+      // A call that waits for the database looks like a server that hangs.
+      const reason = (usesSocket && (await unreadyReason(options.data))) || messageOf(error);
+      throw new Failure(`The server at ${endpoint} is not ready after ${seconds} s: ${reason}${hint}`);
     }
   }
 }

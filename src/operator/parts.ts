@@ -5,6 +5,7 @@ import type { Declared } from '../custody/declarations.ts';
 import type { Engine } from '../engine/protocol/messages.ts';
 import type { Journal } from '../platform/audit/contract.ts';
 import type { ClockGuard } from '../platform/database/clock-guard.ts';
+import type { FreeSpace } from '../platform/database/disk-space.ts';
 import type { Election } from '../platform/database/election.ts';
 import type { JobRunner } from '../platform/database/job-runner.ts';
 import type { HsmStatus } from '../services/cloudhsm/index.ts';
@@ -50,6 +51,8 @@ export interface ServerFacts {
   readonly objectBucket?: string;
   /** Present on one node of several. */
   readonly node?: { readonly name: string; readonly election: Pick<Election, 'readRoster'> } | undefined;
+  /** Present on a node. `name` is the URL without its password. */
+  readonly database?: { readonly name: string; readonly space: { readonly free: FreeSpace } } | undefined;
   /** Returns everything that needs the operator now. */
   readonly problems: () => Promise<readonly Problem[]>;
   /** Describes a disk that is full, or too full for uploads. */

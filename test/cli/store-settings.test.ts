@@ -36,6 +36,17 @@ test('a wrong URL is refused without repeating its password', () => {
     );
 });
 
+test('an empty --store overrides the database of the environment, with its password file', () => {
+  const env = { LOCKHOLM_STORE: 'postgres://u@db/keys', LOCKHOLM_STORE_PASSWORD_FILE: 'password' };
+  const settings = loadSettings({ flags: { store: '' }, env, cwd: '/' });
+  assert.deepEqual([settings.store, settings.storePasswordFile], [null, null]);
+});
+
+test('a store-size that lacks its unit is refused', () => {
+  assert.equal(load({ store, storeSize: '2TiB' }).storeSize, 2 * 1024 ** 4);
+  assert.throws(() => load({ store, storeSize: '100' }), /a size from 1MiB/);
+});
+
 test('settings that need the disk of one machine are refused with a database', () => {
   for (const flags of [{ dev: 'true' }, { tls: 'auto' }, { storePasswordFile: 'password' }])
     assert.throws(() => load({ store, ...flags }), /store cannot be combined with/);

@@ -249,6 +249,7 @@ test('the password can come from a file, and no error shows it', async (t) => {
   const url = await postgres.createDatabase();
   const file = postgres.writeFile('store-password', `${POSTGRES_PASSWORD}\n`);
   await (await connectToStore(url.replace(`:${POSTGRES_PASSWORD}`, ''), file, openPostgresStore)).close();
+  await assert.rejects(open(t, url.replace(`:${POSTGRES_PASSWORD}`, '')), /give --store-password-file/);
   await assert.rejects(open(t, url.replace(POSTGRES_PASSWORD, 'wrong-secret')), (error) => {
     assert.match(inspect(error), /Check the user and the password/);
     return !inspect(error).includes('wrong-secret');
@@ -284,5 +285,5 @@ test('TLS verifies the authority and the name of the server', async (t) => {
   }
   await assert.rejects(open(t, `${url}?sslrootcert=${own}`), /does not match/);
   for (const query of [`sslrootcert=${other}`, `sslmode=require&sslrootcert=${other}`, 'sslmode=verify-full'])
-    await assert.rejects(open(t, `${byName}?${query}`), /self-signed/);
+    await assert.rejects(open(t, `${byName}?${query}`), /self-signed certificate\. Check sslmode/);
 });

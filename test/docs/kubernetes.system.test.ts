@@ -125,6 +125,8 @@ test('the chart passes the linter, and refuses unsafe values', async () => {
   assert.equal(parse(readFileSync(join(chart, 'Chart.yaml'), 'utf8')).appVersion, lockholmVersion());
   await assert.rejects(template(...least, ...set('tls.secret=')), /set tls.secret/);
   await assert.rejects(template(...least, ...set('database.size=')), /set database.size/);
+  await assert.rejects(template(...least, ...set('database.size=100')), /such as 100GiB/);
+  assert.match(await template(...least, ...set('database.size=2Ti')), /STORE_SIZE\s+value: "2TiB"/);
   await assert.rejects(
     template(...least, ...set('database.url=postgres://a:b@db/c')),
     /must not contain the password/,

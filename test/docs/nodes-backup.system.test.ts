@@ -83,6 +83,9 @@ test('a database is restored, and one that was put back is refused until it is m
   const before = await logId();
   assert.match(await run('--in-place', past), /went back in time.*Review and resume.*is resumed/s);
   assert.notDeepEqual(await logId(), before);
+
+  const back = await lockholm(['backup', 'restore', repository, '--store', '', '--data', join(cwd, 'back')]);
+  assert.match(back.stdout, /lockholm serve --data \S+ --store '' --backup/, back.stderr);
 });
 
 /** Returns the entry point of a copy of the program that has one more migration. */

@@ -94,6 +94,10 @@ test('a node never creates a seal, and refuses another one', async () => {
 
 test('without the database, calls get 503 and readiness fails, until it is back', async () => {
   const admin = (await callOperator<Status>(a.data, 'GetStatus', {})).AdminEndpoint;
+  const run = (...args: readonly string[]) => lockholm([...args, '--data', a.data]);
+  const { stdout } = await run('status');
+  assert.match(stdout, /^database +postgres:\S+\n.* free of 1\.0 TiB \(store-size\)$/m);
+  assert(!stdout.includes(POSTGRES_PASSWORD));
   await postgres.stop('immediate');
   await assert.rejects(
     onA.encrypt({ KeyId: 'alias/first', Plaintext }),
@@ -107,6 +111,15 @@ test('without the database, calls get 503 and readiness fails, until it is back'
     [(await fetch(`${admin}/readyz`)).status, (await fetch(`${admin}/livez`)).status],
     [503, 200],
   );
+  const [status, json, wait] = await Promise.all([
+    run('status'),
+    run('status', '--json'),
+    run('wait', '--timeout', '1'),
+  ]);
+  assert.deepEqual([status.code, json.code, wait.code], [1, 1, 1]);
+  assert.match(status.stdout, /DatabaseUnavailable.*Do not restart the node/s);
+  assert.equal(JSON.parse(json.stdout).Problems[0].Kind, 'DatabaseUnavailable');
+  assert.match(wait.stderr, /not ready after 1 s: the database does not answer/);
   await postgres.start();
   await onA.encrypt({ KeyId: 'alias/first', Plaintext });
   assert.equal((await fetch(`${a.endpoint}/healthz`)).status, 200);

@@ -8,7 +8,7 @@ replicas: 3
 database:
   # Required: postgres://USER@HOST/DATABASE, without the password.
   url: ""
-  # Required: the size of its disk, less the room for its write-ahead log, such as 100GiB. Nodes keep tenants from filling it.
+  # Required: the size of its disk, less the room for its write-ahead log, such as 100GiB or 100Gi. Nodes keep tenants from filling it.
   size: ""
   passwordSecret: lockholm-database
   passwordKey: password

@@ -163,7 +163,8 @@ function nextSteps(
 ): readonly string[] {
   const { data, config, volumeData } = options;
   const where = `--data ${quoteForShell(data)}`;
-  const serve = `  lockholm serve ${where}${options.store === undefined ? '' : ' --store URL'}${flags}${config === undefined ? '' : ` --config ${quoteForShell(resolve(config))}`}${objectFlags(options)}`;
+  const storeFlag = options.store === undefined ? '' : ` --store ${options.store === '' ? "''" : 'URL'}`;
+  const serve = `  lockholm serve ${where}${storeFlag}${flags}${config === undefined ? '' : ` --config ${quoteForShell(resolve(config))}`}${objectFlags(options)}`;
   return [
     store === undefined
       ? `Restored into ${data}.`

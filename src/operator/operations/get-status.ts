@@ -54,6 +54,8 @@ const output = structure(
     AdminEndpoint: text,
     /** Absent for a server on SQLite. */
     Nodes: listOf(node),
+    /** Absent for a server on SQLite. `Url` has no password, and `Space` is absent without `store-size`. */
+    Database: structure({ Url: text, Space: structure({ Bytes: count, FreeBytes: count }) }, ['Space']),
     /** Everything that needs the operator, the most urgent first. */
     Problems: listOf(structure({ Kind: text, Level: text, Summary: text, Detail: text, Advice: text })),
     /** The default Region in generated client profiles. */
@@ -101,7 +103,7 @@ const output = structure(
     Facts: listOf(fact),
     ...hsmStatusMembers,
   },
-  ['AdminEndpoint', 'Checkpoint', 'DiskProblem', 'Domain', 'Nodes', 'ObjectBucket'],
+  ['AdminEndpoint', 'Checkpoint', 'Database', 'DiskProblem', 'Domain', 'Nodes', 'ObjectBucket'],
 );
 
 /** Returns the state of the server and its parts, for `lockholm status`. */
@@ -136,6 +138,7 @@ export const getStatus = (parts: OperatorParts): OperatorOperation =>
         Endpoint: server.endpoint(),
         ...(server.adminEndpoint !== undefined && { AdminEndpoint: server.adminEndpoint }),
         ...(server.node && { Nodes: await describeNodes(server.node) }),
+        ...(server.database && { Database: describeDatabase(server.database) }),
         Problems: problems.map(({ kind, level, summary, detail, advice }) => ({
           Kind: kind,
           Level: level,
@@ -201,6 +204,11 @@ async function describeNodes({ name, election }: NonNullable<ServerFacts['node']
       IsThis: id === name,
     };
   });
+}
+
+function describeDatabase({ name, space }: NonNullable<ServerFacts['database']>) {
+  const { bytes, total } = space.free;
+  return { Url: name, ...(Number.isFinite(total) && { Space: { Bytes: total, FreeBytes: bytes } }) };
 }
 
 const jobs = ({ running, clock, held, failing, message }: JobStatus): Status['Jobs'] => ({

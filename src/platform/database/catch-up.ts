@@ -5,6 +5,7 @@ import type { Log } from '../../core/log.ts';
 import { DATABASE_WAIT_MS, StoreError } from './contract.ts';
 import type { FrontRows } from './rows-contract.ts';
 
+export const DATABASE_SILENT = 'the database does not answer';
 const IDLE_MS = 1000;
 const RETRY_MS = 250;
 
@@ -23,7 +24,7 @@ export class CatchUp {
 
   /** Why calls fail, or undefined. Any client may read it, so the cause is only logged. */
   get problem(): string | undefined {
-    return this.#isFailing ? 'the database does not answer' : undefined;
+    return this.#isFailing ? DATABASE_SILENT : undefined;
   }
 
   /**

@@ -127,6 +127,8 @@ export async function startListening(
         objectBucket: `${settings.objects} at ${settings.objectsEndpoint}`,
       }),
       node: services.joined,
+      database: storage.postgres &&
+        services.databaseSpace && { name: storage.postgres.database.name, space: services.databaseSpace },
       problems: async () => (await monitor.inspect()).problems,
       diskProblem: () => disks.problem ?? s3.disk.problem,
       throttling: () => budget.problem,

@@ -122,7 +122,8 @@ function detectorsOf(
       ),
     DeviceUnusable: (stored) => idsWhere(stored?.devices, ({ state }) => state === 'unusable'),
     UploadsRefused: () => services.s3.disk.problem,
-    ObjectBucketFailing: () => services.s3Upkeep?.failure,
+    // The upkeep needs the database too, and the bucket must not be blamed for its outage.
+    ObjectBucketFailing: () => (services.catchUp?.problem ? undefined : services.s3Upkeep?.failure),
     ObjectBucketDisputed: () => services.s3Upkeep?.dispute,
     VolumesFailing: (stored) => listed(stored?.volumeHost?.problems ?? []),
     VolumeNotServed: () => listed([...services.ec2.attachments.failures.keys()]),

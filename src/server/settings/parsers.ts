@@ -19,7 +19,13 @@ export interface ListenAddress {
   readonly reusePort?: true;
 }
 
-const UNITS: Readonly<Record<string, number>> = { '': 1, KiB: 1024, MiB: 1024 ** 2, GiB: 1024 ** 3 };
+const UNITS: Readonly<Record<string, number>> = {
+  '': 1,
+  KiB: 1024,
+  MiB: 1024 ** 2,
+  GiB: 1024 ** 3,
+  TiB: 1024 ** 4,
+};
 const HOST_NAME = /^[A-Za-z0-9](?:[A-Za-z0-9.-]{0,251}[A-Za-z0-9])?$/;
 
 function text(raw: unknown, allowed: string): string {
@@ -78,19 +84,19 @@ export const integer =
     return value;
   };
 
-/** Returns a parser for a size in bytes: an integer with an optional KiB, MiB or GiB suffix. */
+/** Returns a parser for a size in bytes: an integer with an optional KiB, MiB, GiB or TiB suffix. */
 export const size =
   (min: string, max: string): Parser<number> =>
   (raw) => {
     const bytes = toBytes(String(raw));
     if (bytes === undefined || bytes < (toBytes(min) ?? 0) || bytes > (toBytes(max) ?? 0)) {
-      throw new NotAllowed(`a size from ${min} to ${max}, in bytes or with KiB, MiB or GiB`);
+      throw new NotAllowed(`a size from ${min} to ${max}, in bytes or with KiB, MiB, GiB or TiB`);
     }
     return bytes;
   };
 
 function toBytes(raw: string): number | undefined {
-  const match = /^([0-9]{1,15}) ?(|KiB|MiB|GiB)$/.exec(raw);
+  const match = /^([0-9]{1,15}) ?(|KiB|MiB|GiB|TiB)$/.exec(raw);
   return match ? Number(match[1]) * (UNITS[match[2] ?? ''] ?? Number.NaN) : undefined;
 }
 

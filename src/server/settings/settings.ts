@@ -339,6 +339,8 @@ export function loadSettings(sources: SettingSources): Settings {
     problems.push('tls-cert and tls-key must be set together');
   if (values.tls === 'auto' && values.tlsCert !== null)
     problems.push('tls auto creates its own certificate: do not combine it with tls-cert and tls-key');
+  // `--store ''` overrides the database of the environment or the file, and so its password too.
+  if (flags.store === '') values.storePasswordFile = null;
   problems.push(...storeProblems(values as unknown as Settings));
   problems.push(...nodesProblems(values as unknown as Settings));
   problems.push(...objectProblems(values as unknown as Settings));

@@ -29,6 +29,10 @@ const optionalCommit: Parser<string | null> = (raw) => {
   return String(raw);
 };
 
+/** A smaller number lacks its unit, and would make the node refuse every upload. */
+const optionalSize: Parser<number> = (raw, folder) =>
+  String(raw) === '0' ? 0 : size('1MiB', '1024TiB')(raw, folder);
+
 export const storeRows: readonly SettingRow[] = [
   row('store', {
     takes: '<url>',
@@ -57,7 +61,7 @@ export const storeRows: readonly SettingRow[] = [
     description: 'the room that the database of --store has, to throttle floods and warn before it is full',
     default: '0',
     defaultText: 'not known',
-    parse: size('0', '1048576GiB'),
+    parse: optionalSize,
     reloads: true,
   }),
   row('nodes', {

@@ -16,9 +16,13 @@ labels:
 {{- define "lockholm.settings" -}}
 {{- if regexMatch "^[^/]*//[^/@]*:[^/]*@" .Values.database.url }}
 {{- fail "database.url must not contain the password: put it in the Secret of database.passwordSecret" }}
+{{- end }}
+{{- $size := toString .Values.database.size }}
+{{- if and $size (not (regexMatch "^[1-9][0-9]*[MGT]iB?$" $size)) }}
+{{- fail "database.size must be a whole number with MiB, GiB or TiB, such as 100GiB" }}
 {{- end -}}
 store: {{ required "set database.url to postgres://USER@HOST/DATABASE" .Values.database.url | quote }}
-store-size: {{ required "set database.size to the room that the database has, such as 100GiB" .Values.database.size | quote }}
+store-size: {{ required "set database.size to the room that the database has, such as 100GiB" $size | trimSuffix "B" | printf "%sB" | quote }}
 store-password-file: /secrets/database/{{ .Values.database.passwordKey }}
 seal: /run/lockholm/private/seal
 data: /data/node

@@ -49,7 +49,11 @@ export async function requireNoLocalData(
     throw refuse(`volumes or snapshots (${disk.id})`, 'Name a folder for a volume host with --volume-data');
   for (const [, ref] of wanted.entries('')) {
     if (generationOf(ref) === undefined) throw refuse(`the file of ${ref.row}`, remove('that'));
-    if (!hasBucket) throw refuse('objects', 'Name a bucket for them with --objects');
+    if (!hasBucket)
+      throw refuse(
+        'objects',
+        'Name a bucket for them with --objects, --objects-endpoint and --objects-credentials. A restore does not take these from the settings',
+      );
   }
 }
 

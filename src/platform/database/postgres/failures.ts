@@ -13,6 +13,10 @@ interface Rule {
 const transient: Rule = { code: 'unavailable', kind: 'transient' };
 const refused: Rule = { code: 'unavailable', kind: 'refused' };
 const badTls: Rule = { ...refused, advice: 'Check sslmode and sslrootcert in the URL' };
+const noPassword: Rule = {
+  ...refused,
+  advice: 'The database asks for a password: give --store-password-file',
+};
 const damaged: Rule = { code: 'corrupt', kind: 'refused', advice: 'Restore the last backup' };
 
 /** Rules for a whole code, or for the class that its first two characters name. */
@@ -48,7 +52,11 @@ const rules: ReadonlyMap<string, Rule> = new Map<string, Rule>([
 /** Converts an error of the driver. The message never has a row's content or the password. */
 export function diagnose(cause: unknown, name: string): { error: StoreError; kind: Rule['kind'] } {
   const rule = ruleFor(cause);
-  const detail = messageOf(cause instanceof AggregateError ? cause.errors[0] : cause);
+  // Node's advice names a flag that Lockholm does not have.
+  const detail = messageOf(cause instanceof AggregateError ? cause.errors[0] : cause).replace(
+    /; if the root CA .*/,
+    '',
+  );
   const message = `database ${name}: ${detail}${rule.advice === undefined ? '' : `. ${rule.advice}`}`;
   return { error: new StoreError(rule.code, message), kind: rule.kind };
 }
@@ -56,5 +64,6 @@ export function diagnose(cause: unknown, name: string): { error: StoreError; kin
 function ruleFor(cause: unknown): Rule {
   const { code = '', message = '' } = cause as Partial<NodeJS.ErrnoException>;
   if (cause instanceof pg.DatabaseError) return rules.get(code) ?? rules.get(code.slice(0, 2)) ?? refused;
+  if (message.includes('client password must be')) return noPassword;
   return /CERT|SIGNATURE/.test(code) || message.includes('does not support SSL') ? badTls : transient;
 }
