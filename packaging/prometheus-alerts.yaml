@@ -285,8 +285,9 @@ groups:
           severity: critical
         annotations:
           summary: A witness claims to have cosigned a log that this one does not extend.
-          description: Either the log was put back or rewritten, or the witness is wrong. Run `lockholm audit verify` with a
-            checkpoint that you saved, and ask the other witnesses.
+          description: "Either the log was put back or rewritten, or the witness is wrong. Run `lockholm audit verify` with a
+            checkpoint that you saved, and ask the other witnesses. If it was put back, revoked access works again:
+            restore a backup, or accept the loss with `lockholm audit new-log`."
       - alert: LockholmWitnessFailing
         expr: lockholm_problem{kind="WitnessFailing"} == 1
         for: 15m

@@ -51,9 +51,12 @@ async function check({ data, json }: Options): Promise<void> {
             ]
           : []),
         'Find out who can write to the database. Then put the right rows back, or restore a backup.',
+        'Delete a revived row, and copy an old or missing one from a backup: docs/operate/refused-rows.md',
         `To use them as they are, which may undo revocations: lockholm rows accept ${Digest}`,
       ].join('\n'),
     );
   if (Held) throw new Failure(`No row is refused now, but some were at the start. ${RESTART}`);
-  if (!json) print('Every row that decides access agrees with the journal.');
+  if (json) return;
+  print('Every row that decides access agrees with the journal.');
+  print('Last uses and counts were not compared. If lockholm status names them, restart the server.');
 }

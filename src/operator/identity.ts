@@ -14,7 +14,8 @@ export interface Identity {
   readonly log: string;
 }
 
-const identityTable = settingTable.as<Identity>();
+/** `logAccepted` is when `audit new-log` last ran, in ms since the epoch. */
+const identityTable = settingTable.as<Identity & { readonly logAccepted?: number }>();
 const ROW_ID = 'identity';
 export const identityRow = { table: identityTable.name, id: ROW_ID } as const;
 
@@ -25,7 +26,7 @@ const standIns = new WeakMap<Rows, Identity>();
 export const ensureIdentity = (rows: Rows): Promise<Identity> =>
   retryConflicts(async () => {
     const stored = await rows.get(identityTable, ROW_ID);
-    if (stored !== undefined) return stored.value;
+    if (stored !== undefined) return { server: stored.value.server, log: stored.value.log };
     const [head] = await rows.getTogether([[treeTable, TREE_ROW]]);
     const [, server = randomUUID(), log = randomUUID()] = head?.value.origin.split('/') ?? [];
     const identity = standIns.getOrInsert(rows, { server, log });
@@ -35,11 +36,22 @@ export const ensureIdentity = (rows: Rows): Promise<Identity> =>
     return identity;
   });
 
-/** Returns the change that gives the log a new id. */
-export async function beginNewLog(rows: Rows): Promise<RowsChange> {
+/** Returns the change that gives the log a new id. `logAccepted` is the time, unless a restore is the cause. */
+export async function beginNewLog(rows: Rows, logAccepted?: number): Promise<RowsChange> {
   const stored = await rows.get(identityTable, ROW_ID);
   return identityTable.upsert(ROW_ID, stored, {
+    ...stored?.value,
     server: stored?.value.server ?? randomUUID(),
     log: randomUUID(),
+    ...(logAccepted !== undefined && { logAccepted }),
   });
+}
+
+/** Returns warnings for custody reports. A new log ends the other warnings about a data folder that was put back. */
+export async function newLogWarnings(rows: Rows): Promise<readonly string[]> {
+  const time = (await rows.get(identityTable, ROW_ID))?.value.logAccepted;
+  if (time === undefined) return [];
+  return [
+    `The operator began a new log, last at ${new Date(time).toISOString()}. Entries before then may have been removed, and this report may omit what they recorded.`,
+  ];
 }

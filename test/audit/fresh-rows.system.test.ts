@@ -71,6 +71,31 @@ const run = (server: TestServer, ...args: string[]) => lockholm([...args, '--dat
 const isRefused = (error: { $metadata?: { httpStatusCode?: number } }) =>
   (error.$metadata?.httpStatusCode ?? 0) >= 500;
 
+test('a removed last use is a problem of a single server until its restart', async (t) => {
+  const options = { data: join(folder, 'last-use'), refusesRows: true };
+  let server = await startServer(options);
+  t.after(() => server.stop());
+  const credentials = await createRootKey(server.data);
+  const client = () => kmsClient(server, credentials);
+  const KeyId = (await client().send(new kms.CreateKeyCommand())).KeyMetadata?.KeyId;
+  await client().send(new kms.EncryptCommand({ KeyId, Plaintext: Buffer.from('x') }));
+  const lastUse = () => client().send(new kms.GetKeyLastUsageCommand({ KeyId }));
+  const restart = async () => {
+    await server.stop();
+    server = await startServer(options);
+  };
+  await restart();
+  {
+    using database = new DatabaseSync(storePath(server.data), { timeout: 10_000 });
+    database.exec("DELETE FROM row WHERE tbl = 'last-usage' AND id LIKE 'usage/%'");
+  }
+  await assert.rejects(lastUse(), isRefused);
+  assert.match((await run(server, 'status')).stdout, /RowsRefused.*last uses or counts/);
+  await restart();
+  assert.equal((await lastUse()).KeyLastUsage?.Operation, 'Encrypt');
+  assert.doesNotMatch((await run(server, 'status')).stdout, /RowsRefused/);
+});
+
 for (const open of [onSqlite, onPostgres])
   describe(open === onSqlite ? 'on SQLite' : 'on PostgreSQL', async () => {
     const target = await open();

@@ -130,7 +130,8 @@ test('a file that is cut, is not JSON or has an endless line is refused', async 
   const folder = await mkdtemp(join(tmpdir(), 'lockholm-evidence-'));
   t.after(() => rm(folder, { recursive: true }));
   for (const [content, message] of [
-    ['{}\n{}', /line 2 of .* is incomplete/],
+    ['{"Format":"lockholm-log-export/1"}\n{}', /line 2 of .* is incomplete/],
+    ['{}\n', /was not written by lockholm audit export/],
     ['{\n', /line 1 of .* is not JSON/],
     [' '.repeat(2 ** 21), /is too long/],
   ] as const) {

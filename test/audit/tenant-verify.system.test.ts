@@ -170,6 +170,18 @@ test('a changed export and a changed report exit with 3, and an unreachable serv
   assert.equal((await run('audit verify --profile acme --endpoint-url http://127.0.0.1:1')).code, 1);
 });
 
+test('an export replaces no file, and mistaken files are explained', async () => {
+  const before = await readFile(join(folder, 'log.jsonl'));
+  assert.equal((await run('audit verify --profile acme --state later')).code, 0);
+  for (const [line, message] of [
+    ['audit export log.jsonl --profile acme', /log.jsonl exists/],
+    ['audit verify report.json', /report.json was not written by lockholm audit export/],
+    ['audit verify log.jsonl --state later', /older than the last check, verify it without --state/],
+  ] as const)
+    assert.match((await run(line)).stderr, message);
+  assert.deepEqual(await readFile(join(folder, 'log.jsonl')), before);
+});
+
 test('a stale checkpoint and malformed replies are refused', async () => {
   const stale = await client().call(model, 'GetCheckpoint', {});
   const answering = (replies: Record<string, () => unknown>) => {
@@ -222,5 +234,12 @@ test(
     await assert.rejects(check(before), /began the new log .*--accept-loss/);
     const accepted = await check(before, true);
     assert.equal((await check(accepted.saved)).extended, accepted.size);
+
+    // A tenant that saved nothing must learn of it too, because no witness objects to the new log.
+    const tenant = `--profile acme --endpoint-url ${server.endpoint}`;
+    const { code, stderr } = await run(`audit verify ${tenant} --state first --quiet`);
+    assert.equal(code, 0);
+    assert.match(stderr, /WARNING: At 20.* began a new log.*\nAccess that you revoked/);
+    assert.match((await run(`custody report ${tenant}`)).stdout, /WARNING: The operator began a new log/);
   },
 );

@@ -225,7 +225,7 @@ test('after a restore, the tenant learns whether entries that it saw are lost, a
     await assertExit(
       tenantVerify(server, state, '--accept-loss'),
       0,
-      /Accepted +the server began the new log/,
+      /Restored +from a backup, last at 20.*Accepted +the server began the new log/s,
     );
     await assertExit(tenantVerify(server, state, '--new'), 0, /It extends the saved one/);
   }

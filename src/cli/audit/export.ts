@@ -1,10 +1,11 @@
-import { createWriteStream } from 'node:fs';
+import { createWriteStream, existsSync } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
 import type { Command } from 'commander';
 import { syncFile } from '../../platform/database/durable-file.ts';
 import { ApiClient } from '../api-client.ts';
 import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
+import { Failure } from '../failure.ts';
 import { print, printJson, quoteForShell } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 import { progressLine, readableSize } from '../progress.ts';
@@ -19,7 +20,7 @@ interface Options extends ProfileOptions {
 export function registerExport(audit: Command): void {
   const command = audit
     .command('export')
-    .argument('<file>', 'the file to write')
+    .argument('<file>', 'the file to create')
     .description('as a tenant, save your log with its checkpoint and proofs, for lockholm audit verify')
     .option('--state <file>', 'include the proof that the log extends the checkpoint in this file')
     .option('--new', 'leave out the entries that the last check covered');
@@ -34,6 +35,8 @@ export function registerExport(audit: Command): void {
 
 /** It does not verify, so that a tenant can keep the evidence of a failed check. Returns the file's size. */
 async function exportLog(file: string, options: Options): Promise<number> {
+  // An earlier export may be the only copy of entries that the server has since lost.
+  if (existsSync(file)) throw new Failure(`${file} exists. Name a new file.`);
   const [{ fetchEvidence }, { readSaved, savedPath }] = await Promise.all([
     import('./tenant/fetch.ts'),
     import('./tenant/saved.ts'),

@@ -20,7 +20,7 @@ export function registerNewLog(audit: Command): void {
     if (await writeRequest(data, 'BeginNewLog', {}, options)) return;
     if (!yes)
       throw new Failure(
-        'This ends the log. Every account gets an entry about it, open requests for approval become void, and ' +
+        'This ends the log. Tenants’ checks and custody reports will warn of it, open requests for approval become void, and ' +
           'witnesses need the new key.\nRun lockholm audit verify first. To continue: lockholm audit new-log --yes',
         EXIT_USAGE,
       );
@@ -28,6 +28,7 @@ export function registerNewLog(audit: Command): void {
     if (json) return printJson({});
     print('A new log has begun. Give its key to the witnesses: lockholm audit checkpoint');
     print('Tell the tenants why: their checks fail until they run them with --accept-loss.');
+    print('If the data was put back, revoked access works again, so have them repeat their revocations.');
     print('If HSMs run on other machines, restart their hosts and all nodes, as after a restore.');
   });
 }

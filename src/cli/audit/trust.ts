@@ -36,7 +36,11 @@ export const parseTrust = ({ key, witness = [] }: TrustOptions): Trust => ({
 });
 
 /** Rethrows an error, as a Failure with its own exit code if the evidence is wrong. */
-export function failCheck(error: unknown): never {
+export function failCheck(error: unknown, advice?: string): never {
   if (!(error instanceof TlogError)) throw error;
-  throw new Failure(`The check failed: ${error.message}.`, EXIT_LOG_WRONG, error);
+  throw new Failure(
+    `The check failed: ${error.message}.${advice ? `\n${advice}.` : ''}`,
+    EXIT_LOG_WRONG,
+    error,
+  );
 }

@@ -45,7 +45,7 @@ export function registerVerify(audit: Command): void {
       'check the log against its checkpoint and the one saved last time; exit with 3 if it is wrong',
     )
     .option('--state <file>', 'the saved checkpoint (default: a file in ~/.local/state/lockholm)')
-    .option('--quiet', 'print nothing unless the check fails')
+    .option('--quiet', 'print only failures and warnings')
     .option('--all', 'as the operator, without retention: fail if entries were removed or bodies erased')
     .option('--new', 'as a tenant, check only the entries since the last check')
     .option(
@@ -90,7 +90,10 @@ async function verifyAsOperator(options: VerifyOptions) {
       )
     )
       throw error;
-    const kept = saved === undefined ? '' : `\nThe saved checkpoint ${State} is unchanged.`;
+    const kept =
+      saved === undefined
+        ? ''
+        : `\nThe saved checkpoint ${State} is unchanged. If you know why entries were lost, move it away.`;
     throw new Failure(
       `The log is WRONG: ${error.message}${kept}\nSee docs/operate/verify-log.md.`,
       EXIT_LOG_WRONG,

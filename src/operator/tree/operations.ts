@@ -125,7 +125,7 @@ export const treeOperations = (tree: ServerTree, rows: Rows): readonly OperatorO
       const stored = await readRecord(rows);
       const abandon = stored ? treeTable.update(stored, { ...stored.value, isAbandoned: true }) : {};
       await copyEventTo('all', call, rows);
-      await call.commit(joinChanges(await beginNewLog(rows), abandon));
+      await call.commit(joinChanges(await beginNewLog(rows, call.time), abandon));
       return {};
     },
   }),

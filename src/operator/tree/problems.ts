@@ -14,7 +14,8 @@ export const treeProblems = {
     summary: 'A witness claims to have cosigned a log that this one does not extend.',
     advice:
       'Either the log was put back or rewritten, or the witness is wrong. Run `lockholm audit verify` with a checkpoint ' +
-      'that you saved, and ask the other witnesses.',
+      'that you saved, and ask the other witnesses. If it was put back, revoked access works again: restore a backup, ' +
+      'or accept the loss with `lockholm audit new-log`.',
   },
   WitnessFailing: {
     level: 'warning',

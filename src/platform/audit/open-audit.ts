@@ -66,6 +66,8 @@ export interface Audit<J extends ServerJournal = ServerJournal> {
   readonly lastTimeFound: number;
   /** How many entries were missing from the end of the journal when it was opened, according to the store. */
   readonly missingEntries: number;
+  /** Whether a row of the views was refused, and only a restart rebuilds it. Nodes rebuild theirs while they run. */
+  readonly needsRestart?: () => boolean;
   /**
    * Finishes the work of the last run. MUST be called once, when the domain state is loaded, before any other event is
    * appended and any request served. Rejects with RowError for an outbox row that Lockholm did not write, or with
@@ -117,6 +119,7 @@ export async function openAudit(options: AuditOptions): Promise<Audit<FileJourna
       get missingEntries() {
         return views().missingEntries;
       },
+      needsRestart: () => views().needsRebuild,
       async begin(authenticator) {
         const checked = { ...parts, authenticator };
         opened = await openJournalViews({ ...parts, counters, rows: new ViewRows(checked) });

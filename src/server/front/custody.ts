@@ -11,6 +11,7 @@ import { type ServerSources, tenantSources } from '../../custody/tenant/sources.
 import { HsmError } from '../../hsm/protocol/errors.ts';
 import { modes } from '../../hsm/protocol/values.ts';
 import { copiedHsmBackups, knownBackups, machineOf } from '../../operator/custody-sources.ts';
+import { newLogWarnings } from '../../operator/identity.ts';
 import { custodyOperations } from '../../operator/operations/custody.ts';
 import { listAccess } from '../../operator/operations/list-access.ts';
 import { rowWarnings } from '../../operator/operations/refused-rows.ts';
@@ -94,7 +95,7 @@ function sourcesOf(
     domainKeys: async () => (await domain.settled()).keys.map(({ id }) => id),
     sessionKeysSince: () => domain.inForce.sessionKeys.at(-1)?.created ?? 0,
     isDevFolder: () => domain.inForce.isDev,
-    warnings: () => rowWarnings(storage.freshRows, rows),
+    warnings: async () => [...(await rowWarnings(storage.freshRows, rows)), ...(await newLogWarnings(rows))],
     erasurePending: () => erasurePending(rows, clock.now()),
     isBucketKeyOpen,
     keyOutputs: audit.keyOutputs,

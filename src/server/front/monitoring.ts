@@ -138,8 +138,10 @@ function detectorsOf(
           ),
     JournalTampered: () => inLastWeek(storage.shared?.journal.tamperedAt),
     CommitsLost: (stored) => inLastWeek(stored?.lossAccepted),
-    RowsRefused: () =>
-      refused.size > 0 || storage.freshRows.mode === 'held' ? `${refused.size} found so far` : undefined,
+    RowsRefused() {
+      if (refused.size > 0 || storage.freshRows.mode === 'held') return `${refused.size} found so far`;
+      return storage.audit.needsRestart?.() ? 'last uses or counts, which a restart rebuilds' : undefined;
+    },
     JournalTruncated: () => (missingEntries > 0 ? `${missingEntries} entries` : undefined),
     CheckpointFailing: (stored) => stored?.tree.problem,
     WitnessDisagrees: (stored) => witnessProblems(stored, true),

@@ -17,6 +17,10 @@ export interface Tally {
   withoutBody: number;
   /** When the operator last accepted rows that contradicted the journal. */
   rowsAccepted?: string | undefined;
+  /** When the operator last accepted a journal that may contradict its checkpoints. */
+  logAccepted?: string | undefined;
+  /** When the server was last restored from a backup. */
+  restored?: string | undefined;
   since?: string | undefined;
   /** The time of the call with the evidence's nonce. */
   until?: string | undefined;
@@ -29,6 +33,13 @@ interface OpenDigest extends AccountDigest {
   readonly sum: Hash;
   readonly tally: Tally;
 }
+
+/** The operator's events that may have undone a tenant's changes, by the member of Tally that has their last time. */
+const ROLLBACKS = [
+  ['rowsAccepted', 'AcceptRows'],
+  ['logAccepted', 'BeginNewLog'],
+  ['restored', 'AccountRestored'],
+] as const;
 
 const mismatch = (problem: string) => new TlogError('mismatch', problem);
 const newTally = (): Tally => ({ entries: 0, orders: 0, withoutBody: 0 });
@@ -95,7 +106,7 @@ export class DigestChain {
     tally.since ??= time;
     if (body === undefined) tally.withoutBody += 1;
     if (type === 'LockholmEvent' && name.includes('Order')) tally.orders += 1;
-    if (type === 'LockholmEvent' && name === 'AcceptRows') tally.rowsAccepted = time;
+    for (const [key, event] of ROLLBACKS) if (type === 'LockholmEvent' && name === event) tally[key] = time;
     if (name === 'GetCheckpoint' && body?.requestParameters?.nonce === this.#head.Nonce) tally.until = time;
   }
 
@@ -114,7 +125,7 @@ export class DigestChain {
   #close({ name, from, count, hash: expected, sum, tally, leaf }: OpenDigest): void {
     if (tally.entries === count && sum.digest('hex') === expected) {
       for (const key of ['entries', 'orders', 'withoutBody'] as const) this.tally[key] += tally[key];
-      if (tally.rowsAccepted) this.tally.rowsAccepted = tally.rowsAccepted;
+      for (const [key] of ROLLBACKS) if (tally[key]) this.tally[key] = tally[key];
       this.tally.since ??= tally.since;
       this.tally.until ??= tally.until;
     } else if (from < this.#head.First && tally.entries === 0 && count > 0) {

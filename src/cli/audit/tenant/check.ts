@@ -130,7 +130,7 @@ function findExpiry(
 function acceptLoss(loss: string | undefined, { acceptsLoss }: Expected): string | undefined {
   if (loss === undefined || acceptsLoss) return loss;
   throw mismatch(
-    `${loss}. This can hide entries, so ask the operator. To continue, run this once with --accept-loss`,
+    `${loss}. This can hide entries and undo revocations, so ask the operator. To continue, run this once with --accept-loss`,
   );
 }
 

@@ -1,6 +1,7 @@
 /** The records from which a tenant verifies its log, and the file that keeps them: docs/formats/evidence.md. */
 import { createReadStream } from 'node:fs';
 import Type, { type Static, type TSchema } from 'typebox';
+import { isObject } from '../../../core/json.ts';
 import { parseAs, SchemaError } from '../../../core/schema.ts';
 import { TlogError } from '../../../core/tlog/merkle.ts';
 
@@ -65,7 +66,10 @@ export async function* readEvidence(path: string): Evidence {
     const lines = `${rest}${chunk}`.split('\n');
     rest = lines.pop() ?? '';
     for (const line of lines) {
-      yield parse(line);
+      const record = parse(line);
+      if (number === 0 && !(isObject(record) && record.Format === EVIDENCE_FORMAT))
+        throw new TlogError('malformed', `${path} was not written by lockholm audit export`);
+      yield record;
       number += 1;
     }
     if (rest.length > LINE_MAX) throw malformed('is too long');

@@ -29,6 +29,9 @@ const LIMITS = [
   'A log that was put back is detected only by a witness or a saved checkpoint. Objects and their locks are not covered.',
 ];
 
+const WHAT_NOW = 'See "If the check fails" in docs/use/verify.md';
+const OLDER_EXPORT = 'If the export is older than the last check, verify it without --state';
+
 /** Verifies the server of the profile, or the export in `file`. The state is saved only after a success. */
 export async function verifyAsTenant(file: string | undefined, options: TenantVerifyOptions): Promise<void> {
   const trust = parseTrust(options);
@@ -43,13 +46,12 @@ export async function verifyAsTenant(file: string | undefined, options: TenantVe
       if (!process.stdout.write(`${printableJson(recordOf(event))}\n`)) await once(process.stdout, 'drain');
     },
   };
-  const verified = await checkLog(evidence, expected).finally(line.end).catch(failCheck);
+  const advice = file === undefined ? WHAT_NOW : saved && OLDER_EXPORT;
+  const verified = await checkLog(evidence, expected)
+    .finally(line.end)
+    .catch((error: unknown) => failCheck(error, advice));
   if (path !== undefined) await writeState(path, verified.saved);
-  if (verified.rowsAccepted)
-    printNotice(
-      `WARNING: At ${verified.rowsAccepted} the operator accepted rows that contradicted the journal.\n` +
-        'Access that you revoked before then may work again. Check your access keys, policies and grants.',
-    );
+  warn(verified);
   if (options.quiet || options.events) return;
   if (options.json) return printJson({ ...verified, witnesses: trust.witnesses.map(({ name }) => name) });
   show(verified, expected, path);
@@ -70,6 +72,19 @@ async function openSource(file: string | undefined, options: TenantVerifyOptions
   return { path, saved, evidence: fetchEvidence(client, saved, options.new) };
 }
 
+function warn({ rowsAccepted, logAccepted }: Verified): void {
+  if (rowsAccepted)
+    printNotice(`WARNING: At ${rowsAccepted} the operator accepted rows that contradicted the journal.`);
+  if (logAccepted)
+    printNotice(
+      `WARNING: At ${logAccepted} the operator began a new log. Earlier entries may have been removed.`,
+    );
+  if (rowsAccepted || logAccepted)
+    printNotice(
+      'Access that you revoked before then may work again. Check your access keys, policies and grants.',
+    );
+}
+
 function show(found: Verified, { key, saved, witnesses }: Expected, path: string | undefined): void {
   const unless0 = (count: number, text: string) => (count === 0 ? [] : [`${count} ${text}`]);
   print(`The log of account ${found.saved.account} is complete from ${found.since} up to ${found.until}.`);
@@ -82,6 +97,12 @@ function show(found: Verified, { key, saved, witnesses }: Expected, path: string
         'were checked without their details, which may name other accounts’ resources.',
       ),
       ...(found.hasGap ? ['Older entries have expired or were left out, and were not checked.'] : []),
+    ],
+    [
+      'Restored',
+      ...(found.restored
+        ? [`from a backup, last at ${found.restored}. Entries that it lacked are lost.`]
+        : []),
     ],
     ['Approvals', ...approvalLines(found)],
     [
