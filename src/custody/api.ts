@@ -1,5 +1,6 @@
 /** The custody operations, which the operator's socket and the service `lockholm` share. */
 
+import { randomUUID } from 'node:crypto';
 import { validationError } from '../core/errors.ts';
 import type { Path } from '../core/shapes/lockholm.ts';
 import type { CustodyApi } from '../services/lockholm/index.ts';
@@ -12,6 +13,8 @@ import { signPage } from './report/signed.ts';
 
 /** Subjects per page. Equivalent subjects of a page are evaluated only once. */
 export const PAGE = 200;
+/** Each cursor of a report is unique, so that a signed page continues only the one that it was requested after. */
+const CURSOR_NONCE = /^[0-9a-f-]{36}:/;
 
 export type SharedApi = Pick<CustodyApi, 'AskCustody' | 'ExplainCustody' | 'ReportCustody'>;
 
@@ -52,8 +55,10 @@ export function custodyApi(reporter: Reporter, tree: ReportTree, account?: strin
     },
 
     async ReportCustody({ Subject, After, Stopped = false }) {
-      const page = Subject === undefined ? asked(Stopped).page(After, PAGE) : asked(Stopped).about(Subject);
-      const { next, ...report } = await page.catch(refuseUnknown);
+      const after = After?.replace(CURSOR_NONCE, '');
+      const page = Subject === undefined ? asked(Stopped).page(after, PAGE) : asked(Stopped).about(Subject);
+      const { next: last, ...report } = await page.catch(refuseUnknown);
+      const next = last && `${randomUUID()}:${last}`;
       const Report = JSON.stringify(packReport(report));
       const scope = { account, subject: Subject, stopped: Stopped || undefined, after: After, next };
       return { Report, Next: next, ...(report.validAt.checkpoint && (await signPage(tree, Report, scope))) };

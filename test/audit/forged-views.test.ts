@@ -1,9 +1,16 @@
 import assert from 'node:assert/strict';
-import { rm } from 'node:fs/promises';
+import { cp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
 import { DAY_MS } from '../../src/core/clock.ts';
-import { ACCOUNT, caller, keyArn, temporaryFolder } from './sample.ts';
+import { TileTree, TreeEdge } from '../../src/core/tlog/tiles.ts';
+import type { JournalEntry } from '../../src/platform/audit/contract.ts';
+import { leafHash } from '../../src/platform/audit/entry.ts';
+import { openJournal } from '../../src/platform/audit/journal/journal.ts';
+import type { TreeRecord } from '../../src/platform/audit/tree/rows.ts';
+import type { StoreChange } from '../../src/platform/database/contract.ts';
+import { ACCOUNT, caller, keyArn, NODE, temporaryFolder } from './sample.ts';
 import { authenticator, forget, type Server, START, serve, use } from './views-server.ts';
 
 describe('forged rows', () => {
@@ -124,6 +131,108 @@ describe('forged rows', () => {
     await server.store.commit({ put: [old] });
     assert((await holders(server)).includes('unknown'));
   });
+
+  const rowsOf = (server: Server, prefix = '') => server.store.scan('last-usage', prefix, { limit: 100 });
+  async function replace({ store }: Server, prefix: string, rows: Awaited<ReturnType<typeof rowsOf>>) {
+    await forget(store, prefix);
+    for (const row of rows) {
+      for (let version = 1; version <= row.version; version++)
+        await store.commit({ put: [{ ...row, version }] });
+    }
+  }
+  /** A server that has seen a second use, and a copy that has not, but has written its rows later. */
+  async function withCopy(t: TestContext) {
+    const { folder, server: first } = await forge(t);
+    await first.close();
+    await cp(folder, `${folder}-copy`, { recursive: true });
+    t.after(() => rm(`${folder}-copy`, { recursive: true }));
+    const [server, copy] = [await serve(t, folder), await serve(t, `${folder}-copy`)];
+    for (const time of [START + 4, START + 5]) await server.append({ ...decrypt, time });
+    await server.finish();
+    await delay(5);
+    await copy.append({ ...decrypt, time: START + 2 });
+    await copy.append({ name: 'DescribeKey', uses: [], time: START + 2 });
+    await copy.finish();
+    return { folder, server, copy };
+  }
+
+  it('include all rows of a copy, which are rebuilt', async (t) => {
+    const { folder, server, copy } = await withCopy(t);
+    await replace(server, '', await rowsOf(copy));
+    await server.abandon();
+    assert.deepEqual(await outcomes(await serve(t, folder)), [START + 5, START + 5, 3]);
+  });
+
+  for (const prefixes of [
+    ['usage/', 'access-key/', 'handed/'],
+    ['usage/', 'access-key/', 'handed/', 'inventory/'],
+  ])
+    it(`include newer rows of a copy (${prefixes.join(' ')})`, async (t) => {
+      const { folder, server, copy } = await withCopy(t);
+      for (const prefix of prefixes) await replace(server, prefix, await rowsOf(copy, prefix));
+      await server.abandon();
+      assert.deepEqual(await outcomes(await serve(t, folder)), ['RowError', 'RowError', 'RowError']);
+    });
+
+  it('do not include the rows of a flush that was killed before its position', async (t) => {
+    const { folder, server } = await forge(t);
+    await server.append({ ...decrypt, time: START + 2 });
+    const commit = server.store.commit.bind(server.store);
+    t.mock.method(server.store, 'commit', (change: StoreChange) =>
+      commit({
+        ...change,
+        put: change.put?.filter(({ id }, i) => i === 0 || !id.startsWith('position/')) ?? [],
+      }),
+    );
+    await server.close();
+    const next = await serve(t, folder);
+    assert.deepEqual([await outcomes(next), next.reported], [[START + 2, START + 2, 2], []]);
+    // The position will forget the killed run, so no row may still depend on it.
+    await next.finish();
+    const runs = (await rowsOf(next)).flatMap(
+      ({ content }) => JSON.parse(String(Buffer.from(content))).run ?? [],
+    );
+    assert.equal(new Set(runs).size, 1);
+  });
+
+  /** Compares the views with a tree over these entries. */
+  async function check(server: Server, entries: readonly JournalEntry[]) {
+    const edge = TreeEdge.blank(0);
+    edge.append(Buffer.concat(entries.map(({ envelope }) => leafHash(envelope))));
+    const tree = await TileTree.open(edge, 0, async () => edge.changed[0]?.hashes);
+    const record = { origin: 'log', first: 0, size: edge.size, root: edge.root.toString('base64') };
+    await server.checkViews?.(record as TreeRecord, tree);
+  }
+
+  for (const hasOwnTree of [false, true])
+    it(`include rows from overwritten journal files${hasOwnTree ? ', which a tree of their own has confirmed' : ''}`, async (t) => {
+      const { folder, server } = await forge(t);
+      await server.append({ name: 'DescribeKey', uses: [] });
+      const genuine = await Array.fromAsync(server.journal.read(0));
+      await check(server, genuine);
+      await server.close();
+      async function startWith(entries: readonly JournalEntry[], parts?: string) {
+        await rm(join(folder, 'journal'), { recursive: true });
+        const journal = await openJournal(join(folder, 'journal'), { node: NODE });
+        await Promise.all(entries.map((entry) => journal.append(entry)));
+        await journal.close();
+        return serve(t, folder, parts);
+      }
+      const overwritten = genuine.with(0, genuine.at(-1) as JournalEntry);
+      const misled = await startWith(overwritten, 'without rows');
+      if (hasOwnTree) await check(misled, overwritten);
+      await misled.append({ name: 'DescribeKey', uses: [] });
+      genuine.push(...(await Array.fromAsync(misled.journal.read(genuine.length))));
+      await misled.close();
+      const after = await startWith(genuine);
+      assert.deepEqual(await holders(after), []);
+      await assert.rejects(check(after, genuine), /derived from other entries/);
+      assert.deepEqual([await holders(after), (await outcomes(after))[0]], [['unknown'], 'RowError']);
+      await after.close();
+      const rebuilt = await serve(t, folder);
+      await check(rebuilt, genuine);
+      assert.equal((await outcomes(rebuilt))[0], decrypt.time);
+    });
 
   it('leave a gap if the journal no longer has their entries', async (t) => {
     const { folder, server } = await forge(t, '');

@@ -117,7 +117,7 @@ test('concurrent commits, reads, scans, anchors and snapshots raise no alarm, no
   await Promise.all([
     ...work.map((step) => repeat(step)),
     repeat(fresh.log.save, 8),
-    repeat(() => fresh.log.anchor(), 20),
+    repeat(() => fresh.log.anchor(undefined), 20),
   ]);
   assert.equal(fresh.refused.size, 0);
   for (const prepare of [async () => undefined, () => remove('row-states', 'root')]) {
@@ -182,7 +182,7 @@ test('a genuine entry of another history makes no row current, wherever its numb
   for (const sequence of [1, 99]) {
     const { store, start, append } = await setUp(t);
     await (await start()).rows.commit(table.insert('a', {}));
-    await (await start()).fresh.log.anchor();
+    await (await start()).fresh.log.anchor(undefined);
     const row = { table: table.name, id: 'b', version: 1, content: Buffer.from('{}') };
     await store.commit({ put: [{ ...row, mac: macOf(row) }] });
     await append(authenticator, { sequence, rows: [[table.name, 'b', stateOf(row)]] });
@@ -195,7 +195,7 @@ test('a genuine entry of another history makes no row current, wherever its numb
 test('an entry cannot be moved to another anchor', async (t) => {
   const { journal, start } = await setUp(t);
   const { fresh, rows } = await start();
-  await fresh.log.anchor();
+  await fresh.log.anchor(undefined);
   await rows.commit(table.insert('a', {}));
   await journal.settled();
   const claims = await Array.fromAsync(journal.read(1), claimIn);
@@ -207,7 +207,7 @@ test('an entry that is overwritten before an anchor is noticed', async (t) => {
   const { journal, start } = await setUp(t);
   const { fresh, rows } = await start();
   await rows.commit(table.insert('a', {}));
-  await fresh.log.anchor();
+  await fresh.log.anchor(undefined);
   const entries = await Array.fromAsync(journal.read(1));
   t.mock.method(journal, 'read', () => entries);
   assert((await start()).fresh.log.isIncomplete);
@@ -215,13 +215,34 @@ test('an entry that is overwritten before an anchor is noticed', async (t) => {
 
 test("the proof in the tree's head outlasts any number of anchors", async (t) => {
   const { fresh, rows } = await (await setUp(t)).start();
-  const kept = await fresh.anchor(undefined);
-  assert.equal(await fresh.anchor(kept), kept);
+  const kept = await fresh.anchor(undefined, async () => undefined);
+  assert.equal(await fresh.anchor(kept, async () => kept), kept);
   for (let i = 0; i < 20; i++) {
     await rows.commit(table.insert(String(i), {}));
-    assert.notEqual(await fresh.anchor(kept), kept);
+    assert.notEqual(await fresh.anchor(kept, async () => kept), kept);
   }
   assert.deepEqual([fresh.mode, fresh.log.proofs.length], ['serving', 17]);
+});
+
+test('a node that read the head many anchors ago is not held, unless the head still has that proof', async (t) => {
+  const { store, start, remove } = await setUp(t);
+  const { fresh, rows } = await start();
+  const proofs: (string | undefined)[] = [];
+  for (let i = 0; i < 20; i++) {
+    await rows.commit(table.insert(String(i), {}));
+    proofs.push(await fresh.anchor(proofs.at(-1), async () => proofs.at(-1)));
+  }
+  await assert.rejects(
+    fresh.anchor(proofs[0], async () => proofs.at(-1)),
+    { code: 'conflict' },
+  );
+  assert.equal(fresh.mode, 'serving');
+  await fresh.anchor(proofs[0], async () => proofs[0]);
+  assert.equal(fresh.mode, 'held');
+  // Its jobs are still running, and must not read refused rows as a start may.
+  await remove(table.name, '0');
+  assert.equal(await store.get(table.name, '0'), undefined);
+  await assert.rejects(fresh.store.get(table.name, '0'), /is missing/);
 });
 
 test('an entry whose body is erased is noticed', async (t) => {
@@ -254,7 +275,7 @@ for (const isApplied of [true, false])
     );
     await assert.rejects(rows.commit(table.insert('a', {})));
     assert.equal((await rows.get(table, 'a')) !== undefined, isApplied);
-    await assert.rejects(fresh.log.anchor());
+    await assert.rejects(fresh.log.anchor(undefined));
     await fresh.log.catchUp();
     assert.equal(fresh.log.isAnchored, isApplied);
   });

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { after, test } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
 import { ListKeysCommand } from '@aws-sdk/client-kms';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { journalPath, nodePath, storePath, treeHeadsPath } from '../../src/operator/data-files.ts';
@@ -131,7 +132,24 @@ for (const store of ['SQLite', 'PostgreSQL'])
     await main.replace(TREE, await fork.rows(TREE));
     await run(main, (server) => assert.rejects(checkpoint(server), /head was put back or removed/));
 
-    await main.replace(TREE, genuineTree);
+    await main.replace(TREE, []);
+    await run(main, async (server) => {
+      const { Digest, Incomplete } = await check(server);
+      assert.equal(Incomplete, false);
+      // The tree is hidden during a start. A node that signs no checkpoint must notice it too.
+      const follower = cluster && (await main.start());
+      await main.replace(TREE, genuineTree);
+      await assert.rejects(callOperator(server.data, 'AcceptRows', { Digest }), /not the rows/);
+      await assert.rejects(use(server, key), MUST_ACT);
+      while (follower && (await use(follower, key).catch(() => undefined))) await delay(500);
+      await follower?.stop();
+    });
+    await run(main, async (server) => {
+      await assert.rejects(use(server, key), MUST_ACT);
+      // A new log does not release the server.
+      await callOperator(server.data, 'BeginNewLog', {});
+      await checkpoint(server);
+    });
     await run(main, async (server) => {
       await assert.rejects(use(server, key), MUST_ACT);
       await accept(server);
@@ -218,7 +236,7 @@ test('nodes commit while others anchor, and refuse the rows of an entry that nam
     [a, b, a, b].map(async ({ fresh, rows }, writer) => {
       for (let i = 0; i < 15; i++) {
         await rows.commit(table.insert(`${writer}/${i}`, {}));
-        if (writer < 2 && i % 3 === 0) await fresh.log.anchor();
+        if (writer < 2 && i % 3 === 0) await fresh.log.anchor(undefined);
       }
     }),
   );

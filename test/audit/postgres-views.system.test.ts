@@ -174,6 +174,18 @@ it("a node finds another's refusals, but not those that reveal a foreign key", a
   assert.equal(await b.audit.refusals.find(ACCOUNT, foreign.requestId), undefined);
 });
 
+it('a node ignores the position of another history, which would skip uses', async (t) => {
+  const { a, b, rows, stored } = await cluster(t);
+  a.lead();
+  await stored();
+  await a.declarations.close();
+  const { time } = await b.use();
+  await b.journal.catchUp();
+  const id = `position/${b.journal.name}`;
+  await rows.write([[id, { ...(await rows.get(id))?.value, index: b.journal.size }]]);
+  assert.equal((await b.audit.lastUsage.get(keyArn()))?.time, time);
+});
+
 it('retention waits while it is paused, and views and declarations outlive it', async (t) => {
   const { a, b, retention, clock, stored } = await cluster(t);
   const declared = lockholmEvent('DeclarationsChanged', home, clock.now(), {});

@@ -18,8 +18,10 @@ import {
 } from '../../src/core/tlog/checkpoint.ts';
 import { TlogError } from '../../src/core/tlog/merkle.ts';
 import { parseNote, parseVerifierKey, signatureLine, verifierKey } from '../../src/core/tlog/note.ts';
+import { custodyApi } from '../../src/custody/api.ts';
 import { describeLog, noticedWithWitnesses } from '../../src/custody/report/checkpoint.ts';
 import { ONLY_IN_LOG } from '../../src/custody/report/headline.ts';
+import { unpackReport } from '../../src/custody/report/packed.ts';
 import {
   mergePages,
   parseSignedReport,
@@ -321,6 +323,13 @@ test('pages of two reports cannot be joined, and the warnings of every page are 
     return { Report, ...(await signPage(tree, Report, scope)) };
   }
   const first = await page({ next: 'b' });
+  const report = unpackReport(JSON.parse(first.Report));
+  const reporter = { page: async (after?: string) => ({ ...report, ...(after !== 'b' && { next: 'b' }) }) };
+  const api = custodyApi(reporter as never, tree as never);
+  const [one, other] = [await api.ReportCustody({}), await api.ReportCustody({})];
+  const rest = await api.ReportCustody({ After: one.Next });
+  verifySignedReport([one, rest] as never, keyOf('any'));
+  assert.throws(() => verifySignedReport([other, rest] as never, keyOf('any')), /does not continue/);
   const whole = verifySignedReport([first, await page({ after: 'b' }, 1)], keyOf('any'));
   assert.deepEqual(mergePages(whole.pages.map(({ report }) => report)).warnings, ['at 0', 'at 1']);
   for (const [second, message] of [

@@ -142,6 +142,11 @@ export class TileTree implements TreeHead {
     return this.#hashes(0, index, 1);
   }
 
+  /** Returns the root of the first `size` entries, which MUST be in the tree. */
+  async rootAt(size: number): Promise<Buffer> {
+    return size === 0 ? rootOf(NONE) : this.#node([0, size]);
+  }
+
   /** Proves that an entry is in the tree of the first `size` entries. */
   async proveInclusion(index: number, size = this.size): Promise<readonly Buffer[]> {
     return this.#prove(inclusionPath(index, size), size);

@@ -11,7 +11,7 @@ import { type PackedReport, unpackReport } from './packed.ts';
 import type { Report } from './report.ts';
 
 const FORMAT = 'lockholm-signed-custody-report/1';
-/** Cursors are the same in every report, so only their times tell the pages of two reports apart. */
+/** Cursors do not expire, so without this limit a report could be continued much later. */
 const PAGE_GAP_MS = 10 * 60_000;
 
 /** The request that a page answers. It is signed, so that a part of a report cannot pass for the whole. */

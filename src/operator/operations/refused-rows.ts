@@ -19,7 +19,7 @@ import {
   type ValueOf,
 } from '../../platform/service/operator/shapes.ts';
 import { copyEventTo } from '../custodians/gate.ts';
-import { findHead } from '../tree/anchor.ts';
+import { findHead, findProof, requireHistory } from '../tree/anchor.ts';
 
 const acceptedTable = settingTable.as<{ readonly time: number }>();
 const ACCEPTED_ROW = 'rows-accepted';
@@ -41,16 +41,16 @@ const checked = structure({
 });
 export type CheckedRows = ValueOf<typeof checked>;
 
-async function findRefused(freshRows: FreshRows) {
-  await freshRows.log.catchUp();
+async function findRefused(freshRows: FreshRows, rows: Rows) {
+  await requireHistory(freshRows, rows);
   const refused = await freshRows.compare();
   const { isIncomplete } = freshRows.log;
   const digest = hash('sha256', JSON.stringify([isIncomplete, refused]), 'hex').slice(0, 32);
   return { refused, isIncomplete, digest };
 }
 
-async function requireSame(freshRows: FreshRows, digest: string) {
-  const found = await findRefused(freshRows);
+async function requireSame(freshRows: FreshRows, rows: Rows, digest: string) {
+  const found = await findRefused(freshRows, rows);
   if (found.digest === digest && (found.isIncomplete || found.refused.length > 0)) return found;
   throw new ServiceError(
     'RowsChangedException',
@@ -67,7 +67,7 @@ export const refusedRowOperations = (freshRows: FreshRows, rows: Rows): readonly
     approval: 'none',
     audit: [],
     async run() {
-      const { refused, isIncomplete, digest } = await findRefused(freshRows);
+      const { refused, isIncomplete, digest } = await findRefused(freshRows, rows);
       return {
         Count: refused.length,
         Rows: refused
@@ -88,7 +88,7 @@ export const refusedRowOperations = (freshRows: FreshRows, rows: Rows): readonly
       action: 'restore',
       // Every tenant gets these sentences, so they name no row.
       async describe({ Digest }) {
-        const { refused, isIncomplete } = await requireSame(freshRows, Digest);
+        const { refused, isIncomplete } = await requireSame(freshRows, rows, Digest);
         const effects = [
           `Accept the rows that contradict the journal: ${refused.length}, which "lockholm rows check" lists under the digest ${Digest}.`,
           ...(isIncomplete
@@ -101,7 +101,7 @@ export const refusedRowOperations = (freshRows: FreshRows, rows: Rows): readonly
     },
     audit: ['Digest'],
     async run({ Digest }, call) {
-      const { refused } = await requireSame(freshRows, Digest);
+      const { refused, isIncomplete } = await requireSame(freshRows, rows, Digest);
       await copyEventTo('all', call, rows);
       // The record of an earlier acceptance cannot be read or replaced while it is refused itself.
       const isRecordRefused = refused.some(
@@ -112,12 +112,13 @@ export const refusedRowOperations = (freshRows: FreshRows, rows: Rows): readonly
       await call.commit(isRecordRefused ? {} : await record());
       await freshRows.accept(refused);
       if (isRecordRefused) await retryConflicts(async () => rows.commit(await record()));
-      freshRows.log.isIncomplete = false;
-      const proof = await freshRows.log.anchor();
+      if (isIncomplete) freshRows.log.isIncomplete = false;
+      const proof = await freshRows.log.anchor(await findProof(rows));
       await retryConflicts(freshRows.log.save);
       await retryConflicts(async () => {
         const head = await findHead(rows);
-        if (head?.value.rows === undefined) return;
+        // Accepting only the listed rows must not accept another history.
+        if (!isIncomplete || head?.value.rows === undefined) return;
         await rows.commit(treeTable.update(head, { ...head.value, rows: { ...head.value.rows, proof } }));
       });
       return { Count: refused.length };

@@ -4,8 +4,10 @@
  */
 import { TlogError } from '../../core/tlog/merkle.ts';
 import { parseEnvelope } from '../../platform/audit/entry.ts';
+import type { FreshRows } from '../../platform/audit/fresh-rows/fresh-rows.ts';
 import { type LeafRun, ROWS_ANCHORED } from '../../platform/audit/tree/leaves.ts';
 import { type TreeRecord, treeTable } from '../../platform/audit/tree/rows.ts';
+import { retryConflicts } from '../../platform/database/conflict.ts';
 import { RowError, type Rows, type Stored } from '../../platform/database/rows-contract.ts';
 import { commitWithEvent, encodeServerEvent } from '../server-event.ts';
 import type { TreeParts } from './parts.ts';
@@ -21,11 +23,20 @@ export const findHead = (rows: Rows): Promise<Stored<TreeRecord> | undefined> =>
     throw error;
   });
 
+export const findProof = async (rows: Rows): Promise<string | undefined> =>
+  (await findHead(rows))?.value.rows?.proof;
+
+/** See `FreshRows.requireHistory`. */
+export const requireHistory = (freshRows: FreshRows, rows: Rows): Promise<void> =>
+  retryConflicts(async () => freshRows.requireHistory(await findProof(rows), () => findProof(rows)));
+
 const logOf = ({ origin }: TreeRecord): string => origin.slice(origin.lastIndexOf('/') + 1);
 
 /** Stores a proof in the head, together with a mark in the journal. The tree MUST cover the earlier marks. */
 export async function storeProof(parts: TreeParts, stored: Stored<TreeRecord>, proof: string): Promise<void> {
   const { value } = stored;
+  // Marks would pile up in the outbox of a full journal, until the head has forgotten the first.
+  if (parts.journal.failure !== undefined) throw parts.journal.failure;
   // A body can be erased, so the envelope names the log.
   const encodeEvent: TreeParts['encodeEvent'] = (facts) =>
     parts.encodeEvent({ ...facts, requestId: logOf(value) });

@@ -2,6 +2,7 @@ import type { Engine } from '../../engine/protocol/messages.ts';
 import type { ServerJournal } from '../../platform/audit/contract.ts';
 import type { Witness } from '../../platform/audit/tree/contract.ts';
 import type { Leaves } from '../../platform/audit/tree/leaves.ts';
+import type { CheckViews } from '../../platform/audit/views/sources.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { EventParts } from '../server-event.ts';
 
@@ -17,6 +18,8 @@ export interface TreeParts extends EventParts {
   readonly witnesses: () => readonly Witness[];
   /** Returns the proof of the current states of rows, given the one in the head. See `FreshRows.anchor`. */
   readonly anchorRows: (kept: string | undefined) => Promise<string | undefined>;
+  /** Compares the entries behind the views with the tree. Only a journal in files needs that. */
+  readonly checkViews?: CheckViews | undefined;
   readonly report: (error: Error) => void;
   /** Milliseconds between checkpoints; default 60,000. */
   readonly intervalMs?: number;

@@ -174,8 +174,10 @@ export class ServerTree implements LogTree {
       while ((await this.#step(end, withDigests)) < end);
     };
     return this.#run(async () => {
-      const kept = (await retryConflicts(() => this.#current())).stored.value.rows?.proof;
-      const proof = await this.#parts.anchorRows(kept);
+      const [kept, proof] = await retryConflicts(async () => {
+        const found = (await this.#current()).stored.value.rows?.proof;
+        return [found, await this.#parts.anchorRows(found)] as const;
+      });
       if (hasDigests || proof !== kept) await addAll(hasDigests);
       if (proof !== undefined && proof !== kept) await retryConflicts(() => this.#replaceProof(kept, proof));
       // The checkpoint includes the digests and the mark that were just written.
@@ -183,7 +185,9 @@ export class ServerTree implements LogTree {
       const all = [...more, ...((await getRules(rows))?.rules.witnesses ?? []), ...witnesses()];
       const distinct = all.filter(({ key }, i) => all.findIndex((other) => other.key === key) === i);
       const isFirst = this.#signedAt === undefined;
-      const signed = await signCheckpoint(this.#parts, await this.#current(), distinct, signal, isFirst);
+      const current = await this.#current();
+      await this.#parts.checkViews?.(current.stored.value, current.tree);
+      const signed = await signCheckpoint(this.#parts, current, distinct, signal, isFirst);
       this.#signedAt = performance.now();
       return signed;
     });

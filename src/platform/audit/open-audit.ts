@@ -23,6 +23,7 @@ import { type JournalViews, type LastUsage, openJournalViews } from './views/jou
 import type { KeyOutputs } from './views/key-outputs.ts';
 import type { Receipt } from './views/receipts.ts';
 import { Refusals } from './views/refusals.ts';
+import type { CheckViews } from './views/sources.ts';
 import { ViewRows } from './views/view-rows.ts';
 
 export interface AuditOptions extends JournalOptions {
@@ -61,6 +62,8 @@ export interface Audit<J extends ServerJournal = ServerJournal> {
   readonly receipts: (topic: string) => Promise<readonly Receipt[]>;
   /** Returns when permissions may last have changed, in ms since the epoch. */
   readonly permissionsChangedAt: () => MaybePromise<number>;
+  /** Set for a journal in files. The blocks of a shared one have MACs. */
+  readonly checkViews?: CheckViews;
   readonly refusals: Pick<Refusals, 'find'>;
   /** The time of the previous run's last entry, in ms since the epoch; 0 if the journal was empty. */
   readonly lastTimeFound: number;
@@ -114,6 +117,7 @@ export async function openAudit(options: AuditOptions): Promise<Audit<FileJourna
       accessKeyUse: (accessKeyId) => views().accessKeyUse(accessKeyId),
       receipts: (topic) => views().receipts(topic),
       permissionsChangedAt: () => views().permissionsChangedAt,
+      checkViews: (record, tree) => views().check(record, tree),
       refusals: new Refusals(journal),
       lastTimeFound,
       get missingEntries() {

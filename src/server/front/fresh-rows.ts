@@ -5,7 +5,7 @@ import { backupTable } from '../../operator/backup/record.ts';
 import type { Domain } from '../../operator/domain-keys/domain.ts';
 import { stateBeforeUpdate } from '../../operator/domain-keys/errors.ts';
 import { sharedSettingsTable } from '../../operator/shared-settings.ts';
-import { findHead } from '../../operator/tree/anchor.ts';
+import { findHead, requireHistory } from '../../operator/tree/anchor.ts';
 import type { FreshRows } from '../../platform/audit/fresh-rows/fresh-rows.ts';
 import { repeat } from '../../platform/audit/postgres/leader-work.ts';
 import { accountTable } from '../../platform/auth/accounts.ts';
@@ -53,18 +53,24 @@ export async function checkRowsAtStart(
     freshRows.mode = 'starting';
   }
   if (isRestored) await freshRows.trust(freshRows.tables.filter(({ backup }) => backup === 'never'));
-  await freshRows.requireHistory((await findHead(rows))?.value.rows?.proof);
+  await requireHistory(freshRows, rows);
   await freshRows.compare(NEEDED_TO_ACCEPT);
 }
 
 /** Compares all rows in the background, now and daily. The leader also stores snapshots. */
-export function watchRows({ log, closing }: StartContext, { freshRows, leader }: StoreAndJournal): void {
+export function watchRows(
+  { log, closing }: StartContext,
+  { freshRows, leader }: StoreAndJournal,
+  rows: Rows,
+): void {
   const report = (error: Error) => log.warn('rows could not be compared with the journal', { error });
   const stopping = new AbortController();
   const { signal } = stopping;
   let compared = Number.NEGATIVE_INFINITY;
   const comparing = repeat({ tickMs: COMPARE_TICK_MS, report }, signal, async () => {
     await freshRows.log.catchUp();
+    // The head may have been hidden during the start, and only the leader signs checkpoints regularly.
+    if (freshRows.mode !== 'held') await requireHistory(freshRows, rows);
     await freshRows.recheck();
     if (performance.now() - compared < DAY_MS) return;
     await freshRows.compare(freshRows.tables, signal);

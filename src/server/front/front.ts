@@ -86,7 +86,7 @@ export class Front {
     const joined = await joinNodes(opening, storage, unsealed);
     const services = await startServices(opening, storage, unsealed, hsmHost, volumeHost, joined);
     const { addresses, listeners } = await startListening(opening, storage, unsealed, services);
-    watchRows(opening, storage);
+    watchRows(opening, storage, unsealed.rows);
     return new Front(addresses, listeners, closing.move());
   }
 

@@ -12,6 +12,7 @@ import { requireAllowedWhileHeld } from '../../operator/operations/refused-rows.
 import { archivesInDatabase, archivesInFolder } from '../../operator/orders/archive-store.ts';
 import { orderJobs } from '../../operator/orders/index.ts';
 import type { OrderParts } from '../../operator/orders/parts.ts';
+import { findProof } from '../../operator/tree/anchor.ts';
 import { addressMatcher, clientOf } from '../../platform/api/http/trusted-proxies.ts';
 import { JournalBudget } from '../../platform/api/journal-budget.ts';
 import { Pipeline } from '../../platform/api/pipeline.ts';
@@ -167,7 +168,7 @@ export async function startServices(
       domainKeys,
     });
     // This voids the entries that the restore left behind, and ties those from here on to the new log.
-    await freshRows.log.anchor(undefined, [identityRow]);
+    await freshRows.log.anchor(await findProof(rows), [identityRow]);
   }
   await suspension.load();
   // If the start fails, the removals that wait must end before their services can close.

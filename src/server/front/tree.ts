@@ -1,4 +1,5 @@
 /** Connects the tree over the journal with a node's store, engine and retention. */
+import { findProof } from '../../operator/tree/anchor.ts';
 import { ServerTree } from '../../operator/tree/tree.ts';
 import { Leaves } from '../../platform/audit/tree/leaves.ts';
 import { treeTable } from '../../platform/audit/tree/rows.ts';
@@ -9,7 +10,7 @@ import type { Unsealed } from './unseal.ts';
 /** The caller starts `lead`. Until then, checkpoints are signed only on demand. */
 export async function openServerTree(
   { settings, live, log, closing }: StartContext,
-  { store, events, fileJournal, retention, freshRows }: StoreAndJournal,
+  { store, audit, events, fileJournal, retention, freshRows }: StoreAndJournal,
   { rows, engine, authenticator }: Unsealed,
 ): Promise<ServerTree> {
   const leaves = new Leaves(events.journal);
@@ -22,7 +23,8 @@ export async function openServerTree(
     engine,
     data: settings.data,
     witnesses: () => live.current.witnesses,
-    anchorRows: (kept) => freshRows.anchor(kept),
+    anchorRows: (kept) => freshRows.anchor(kept, () => findProof(rows)),
+    checkViews: audit.checkViews,
     report: (error) => log.warn('no checkpoint was signed', { error }),
   });
   retention.treeNeeds = () => tree.needed;

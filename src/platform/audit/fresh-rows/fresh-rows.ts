@@ -9,6 +9,7 @@ import {
   type ScanOptions,
   type Store,
   type StoreChange,
+  StoreError,
   type TableName,
 } from '../../database/contract.ts';
 import { type RowAuthenticator, RowError } from '../../database/rows-contract.ts';
@@ -36,6 +37,9 @@ interface Read {
   covered(rows: readonly Row[]): Iterable<string>;
 }
 
+/** Reads the proof in the tree's head from the store. */
+type ReadProof = () => Promise<string | undefined>;
+
 const PAGE = 500;
 /** How many rows an alarm names. */
 const NAMED = 10;
@@ -50,6 +54,8 @@ export class FreshRows {
    * server can start and its operator can be asked. It MUST then serve no tenant and run no job.
    */
   mode: 'trusting' | 'starting' | 'held' | 'serving' = 'starting';
+  /** Set if the server was held after its start. Its jobs and hosts are running, so refused rows stay unreadable. */
+  #wasServing = false;
   readonly #parts: RowLogParts;
   readonly #tables: ReadonlyMap<TableName, Table<object>>;
   #opened: { readonly log: RowLog; readonly authenticator: RowAuthenticator } | undefined;
@@ -112,12 +118,20 @@ export class FreshRows {
     this.#report((await this.#check(this.#ofRows(refs))).differing);
   }
 
-  /** Holds the server unless its states are complete, and descend from those that the tree's head has a proof of. */
-  async requireHistory(proof: string | undefined): Promise<void> {
+  /**
+   * Holds the server unless its states are complete, and descend from those that the tree's head has a proof of.
+   * Rejects with StoreError `conflict` if `proof` is no longer the one in the head.
+   */
+  async requireHistory(proof: string | undefined, readAgain: ReadProof): Promise<void> {
     await this.log.catchUp();
-    if (proof !== undefined && !this.log.proofs.includes(proof)) this.log.isIncomplete = true;
+    if (proof !== undefined && !this.log.proofs.includes(proof)) {
+      // This node may have been frozen for so many anchors that it has forgotten the proof.
+      if ((await readAgain()) !== proof) throw new StoreError('conflict', "the tree's head has changed");
+      this.log.isIncomplete = true;
+    }
     if (!this.log.isIncomplete) return;
     const wasHeld = this.mode === 'held';
+    this.#wasServing ||= this.mode === 'serving';
     this.mode = 'held';
     if (wasHeld) return;
     const reason =
@@ -126,8 +140,8 @@ export class FreshRows {
   }
 
   /** Returns the proof that replaces `kept` in the tree's head. A held server vouches for no states. */
-  async anchor(kept: string | undefined): Promise<string | undefined> {
-    await this.requireHistory(kept);
+  async anchor(kept: string | undefined, readAgain: ReadProof): Promise<string | undefined> {
+    if (this.mode !== 'held') await this.requireHistory(kept, readAgain);
     if (this.mode === 'held') return kept;
     return this.log.isAnchored ? this.log.proofs.at(-1) : this.log.anchor(kept);
   }
@@ -216,7 +230,7 @@ export class FreshRows {
     };
   }
 
-  async #read(read: Read, isStrict = this.mode === 'serving'): Promise<readonly Row[]> {
+  async #read(read: Read, isStrict = this.mode === 'serving' || this.#wasServing): Promise<readonly Row[]> {
     if (this.mode === 'trusting') return read.rows();
     const { rows, differing } = await this.#check(read);
     this.#report(differing);

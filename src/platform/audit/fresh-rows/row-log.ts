@@ -151,7 +151,7 @@ export class RowLog {
    * Commits an anchor, and returns the latest proof. `kept` is the proof in the tree's head. A history that takes over
    * this anchor also gets the current states of `bound`.
    */
-  async anchor(kept = '', bound: readonly RowRef[] = []): Promise<string> {
+  async anchor(kept: string | undefined, bound: readonly RowRef[] = []): Promise<string> {
     const { journal } = this.#parts;
     const commit = async () => {
       const { version, after } = await this.#readFence();
@@ -163,7 +163,7 @@ export class RowLog {
       const entry: RowsChanged = {
         rows,
         after,
-        anchor: [id, kept, journal.isShared ? '' : this.states.digest],
+        anchor: [id, kept ?? '', journal.isShared ? '' : this.states.digest],
       };
       if (journal.isShared) await this.#commitWith(change, await this.#encode(entry));
       else await this.#commitSingle(change, entry);

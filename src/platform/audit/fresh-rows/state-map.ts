@@ -34,8 +34,11 @@ export interface Page {
 /** Twice the number of rows in a full page. */
 const MAX_ITEMS = 2000;
 
+/** With a shorter sum, one could find many entries whose changes cancel out (Wagner, 2002), and drop them all. */
+const SUM_BYTES = 256;
+
 const termOf = (key: string, state: string): bigint =>
-  state === ABSENT ? 0n : BigInt(`0x${hash('sha256', `${state} ${key}`, 'hex')}`);
+  state === ABSENT ? 0n : BigInt(`0x${hash('shake256', `${state} ${key}`, { outputLength: SUM_BYTES })}`);
 
 /** A sorted map. It has pages, so that an insert is cheap and a snapshot rewrites only what has changed. */
 export class StateMap {
@@ -54,7 +57,7 @@ export class StateMap {
 
   /** A hash of all states that does not depend on the order of the changes (AdHash, Bellare and Micciancio, 1997). */
   get digest(): string {
-    return BigInt.asUintN(256, this.#sum).toString(16);
+    return BigInt.asUintN(8 * SUM_BYTES, this.#sum).toString(16);
   }
 
   get(key: string): string {

@@ -1,15 +1,24 @@
 /**
  * Lists the rows of the views with their serial numbers, so that a removed or older one is noticed. The position row has
  * the serial numbers of the lists. A flush writes rows, lists and position in that order, so a row may be newer than
- * its listing, but never older. See docs/formats/journal.md, "Derived rows".
+ * its listing, but never older. A newer one must be from a run that the position names, and not from a copy of the
+ * server. See docs/formats/journal.md, "Derived rows".
  */
-import { hash } from 'node:crypto';
+import { hash, randomBytes } from 'node:crypto';
 import type { JsonObject } from '../../../core/json.ts';
 import { RowError } from '../../database/rows-contract.ts';
 import type { ViewRowChange, ViewRows } from './view-rows.ts';
 
 export type Serials = Readonly<Record<string, number>>;
-type List = { readonly serial: number; readonly topics: Record<string, Serials> };
+/** `run` is absent from the rows of earlier releases. */
+type Stamped = { readonly serial?: unknown; readonly run?: unknown };
+type List = { readonly serial: number; readonly run: string; readonly topics: Record<string, Serials> };
+
+/** The next flush lists what a killed run has left behind, so only a series of kills needs more than two. */
+const KEPT_RUNS = 64;
+
+export const positionId = (node: string): string => `position/${node}`;
+const runsIn = (position: JsonObject | undefined) => (position?.runs ?? []) as readonly string[];
 
 const nameOf = (text: string): string => hash('sha256', text, 'hex').slice(0, 24);
 const listOf = (topic: string): string => nameOf(topic).slice(0, 2);
@@ -21,15 +30,23 @@ export const nextSerial = (serial: unknown): number => Math.max(Number(serial ??
 const topicOf = (id: string): string => id.slice(0, id.lastIndexOf('/') + 1);
 
 export class Inventory {
+  /** Identifies the rows that this object writes. */
+  readonly run = randomBytes(9).toString('base64url');
+  /** For the position row. It MUST be stored before the first row of this run. */
+  runs: readonly string[] = [this.run];
+  /** Set if the rows were derived from another history. None is then current. */
+  isForeign = false;
   #serials: Serials = {};
   readonly #node: string;
+  readonly #isReader: boolean;
   readonly #lists = new Map<string, List>();
   /** The lists that the flush in progress has changed. */
   readonly #flushing = new Map<string, List>();
   /** The serial numbers of the rows that `adopt` has found, until a flush lists them. */
   readonly #unlisted = new Map<string, number>();
 
-  constructor(node: string) {
+  constructor(node: string, isReader = false) {
+    this.#isReader = isReader;
     this.#node = node;
   }
 
@@ -39,9 +56,10 @@ export class Inventory {
     return { ...this.#serials, ...Object.fromEntries(changed) };
   }
 
-  /** Begins with the serial numbers of the position row. */
-  load(serials: Serials): void {
-    this.#serials = serials;
+  /** Begins with the serial numbers and runs of the position row. */
+  load(position: JsonObject | undefined): void {
+    this.#serials = (position?.inventory ?? {}) as Serials;
+    this.runs = [...runsIn(position), this.run].slice(-KEPT_RUNS);
   }
 
   /** Returns a check for rows of a topic, which MUST be read afterwards. Their list may be lost, and they then fail it. */
@@ -50,13 +68,14 @@ export class Inventory {
     const listed = list?.topics[nameOf(topic)] ?? {};
     return {
       /** The serial number of a missing row is -1. */
-      isCurrent: (id: string, serial: unknown) =>
-        list !== undefined && Number(serial ?? 0) >= (listed[nameOf(id)] ?? this.#unlisted.get(id) ?? -1),
+      isCurrent: async (id: string, row: Stamped) =>
+        list !== undefined && this.#fits(rows, row, listed[nameOf(id)] ?? this.#unlisted.get(id) ?? -1),
       serialOf: (id: string) => listed[nameOf(id)],
-      areAll(found: ReadonlyMap<string, unknown>): boolean {
-        const serials = new Map(found.entries().map(([id, serial]) => [nameOf(id), Number(serial ?? 0)]));
-        const isKept = ([name, serial]: [string, number]) => (serials.get(name) ?? -1) >= serial;
-        return list !== undefined && Object.entries(listed).every(isKept);
+      areAll: async (found: ReadonlyMap<string, Stamped>) => {
+        const byName = new Map(found.entries().map(([id, row]) => [nameOf(id), row]));
+        for (const [name, serial] of Object.entries(listed))
+          if (!(await this.#fits(rows, byName.get(name), serial))) return false;
+        return list !== undefined;
       },
     };
   }
@@ -66,8 +85,7 @@ export class Inventory {
     const expected = await this.expect(rows, prefix);
     const stored = await Array.fromAsync(rows.scan(prefix));
     const found = new Map(stored.flatMap(({ id, value }) => (value ? [[id, value] as const] : [])));
-    const serials = new Map(found.entries().map(([id, { serial }]) => [id, serial]));
-    if (found.size === stored.length && expected.areAll(serials)) return found;
+    if (found.size === stored.length && (await expected.areAll(found))) return found;
     rows.onUnauthentic(prefix);
     throw new RowError(`a row last-usage ${prefix} is not authentic or not current, and must be rebuilt`);
   }
@@ -76,7 +94,7 @@ export class Inventory {
   async put(rows: ViewRows, id: string, value: JsonObject): Promise<ViewRowChange> {
     const serial = nextSerial((await this.expect(rows, topicOf(id))).serialOf(id));
     this.add(topicOf(id), new Map([[id, serial]]));
-    return [id, { ...value, serial }];
+    return [id, { ...value, serial, run: this.run }];
   }
 
   /** Makes the next flush list the existing rows under `prefix` as they are. */
@@ -88,7 +106,7 @@ export class Inventory {
   async beginFlush(rows: ViewRows): Promise<void> {
     for (const [id, serial] of this.#unlisted) {
       const expected = await this.expect(rows, topicOf(id));
-      if (expected.isCurrent(id, serial)) this.add(topicOf(id), new Map([[id, serial]]));
+      if (await expected.isCurrent(id, { serial })) this.add(topicOf(id), new Map([[id, serial]]));
     }
   }
 
@@ -99,6 +117,7 @@ export class Inventory {
     if (known === undefined || serials.size === 0) return;
     const { topics } = this.#flushing.getOrInsertComputed(name, () => ({
       serial: nextSerial(known.serial),
+      run: this.run,
       topics: { ...known.topics },
     }));
     const added = Object.fromEntries(serials.entries().map(([id, serial]) => [nameOf(id), serial]));
@@ -122,12 +141,21 @@ export class Inventory {
     return `inventory/${name}/${this.#node}`;
   }
 
-  /** Returns undefined if the list is missing, not authentic, or older than the position. */
+  async #fits(rows: ViewRows, row: Stamped | undefined, listed: number): Promise<boolean> {
+    const serial = row === undefined ? -1 : Number(row.serial ?? 0);
+    if (serial <= listed) return serial === listed;
+    if (typeof row?.run !== 'string' || this.runs.includes(row.run)) return true;
+    // A new leader may have begun to write since a reader loaded the position.
+    return this.#isReader && runsIn((await rows.get(positionId(this.#node)))?.value).includes(row.run);
+  }
+
+  /** Returns undefined if the list is missing, not authentic, or does not fit the position. */
   async #read(rows: ViewRows, name: string): Promise<List | undefined> {
+    if (this.isForeign) return undefined;
     const [known, serial] = [this.#lists.get(name), this.#serials[name]];
     if (known !== undefined) return known;
-    if (serial === undefined) return this.#lists.getOrInsert(name, { serial: 0, topics: {} });
+    if (serial === undefined) return this.#lists.getOrInsert(name, { serial: 0, run: this.run, topics: {} });
     const list = (await rows.get(this.#rowId(name)))?.value as List | undefined;
-    return list !== undefined && list.serial >= serial ? this.#lists.getOrInsert(name, list) : undefined;
+    return list && (await this.#fits(rows, list, serial)) ? this.#lists.getOrInsert(name, list) : undefined;
   }
 }

@@ -6,16 +6,18 @@
 
 import { type Clock, systemClock } from '../../../core/clock.ts';
 import type { JsonObject } from '../../../core/json.ts';
-import { isOwnerCopy, type JournalEntry } from '../contract.ts';
-import { type EntryFacts, entryFacts, entryTime } from '../entry.ts';
+import { TlogError } from '../../../core/tlog/merkle.ts';
+import { isOwnerCopy, type JournalEntry, type ServerJournal } from '../contract.ts';
+import { type EntryFacts, entryFacts, entryTime, leafHash } from '../entry.ts';
 import type { FileJournal } from '../journal/journal.ts';
 import { JOURNAL_TAMPERED } from '../lockholm-event.ts';
 import { type AccessKeyUse, AccessKeyUsesView } from './access-key-uses.ts';
 import { type CountersView, parseOpenSessions } from './counters.ts';
-import { Inventory, type Serials } from './inventory.ts';
+import { Inventory, positionId } from './inventory.ts';
 import { type KeyOutputs, KeyOutputsView } from './key-outputs.ts';
 import { type KeyUsage, LastUsageView } from './last-usage.ts';
 import { type Receipt, ReceiptsView } from './receipts.ts';
+import { type CheckViews, Sources } from './sources.ts';
 import type { ViewRows } from './view-rows.ts';
 
 export interface JournalViewsParts {
@@ -52,8 +54,6 @@ const KEEPS_PERMISSIONS: ReadonlySet<string> = new Set([
   'CompleteMultipartUpload',
 ]);
 
-export const positionId = (node: string): string => `position/${node}`;
-
 /** The content of a position row: the next entry to read, and since when uses are tracked. */
 interface Position {
   readonly index: number;
@@ -72,11 +72,7 @@ export async function openJournalViews(parts: JournalViewsParts): Promise<Journa
   const { rows, node, journal } = parts;
   const row = (await rows.get(positionId(node)))?.value ?? {};
   const position = parsePosition(row);
-  const isWhole =
-    position !== undefined &&
-    position.index <= journal.size &&
-    row.needsRebuild !== true &&
-    (await rows.findUnauthentic('counter/')).length === 0;
+  const isWhole = (await fitsJournal(row, journal)) && (await rows.findUnauthentic('counter/')).length === 0;
   const unauthentic = isWhole ? [] : await rows.findUnauthentic('');
   const index = position?.index ?? 0;
   const hasAllUses = unauthentic.length === 0 && position && (isWhole ? index : 0) >= journal.first;
@@ -84,19 +80,39 @@ export async function openJournalViews(parts: JournalViewsParts): Promise<Journa
   // Version 0.2 wrote no receipts, so an upgrade with a complete journal leaves no gap.
   const hasGap =
     row.hasGap === true || unauthentic.some((id) => journal.size === 0 || id.startsWith('receipt/'));
+  const removed = new Set(unauthentic);
+  // Counts of another history would stand in for the entries that they claim to cover.
+  if (!isWhole && journal.first === 0 && journal.size >= Math.max(index, 1))
+    for await (const { id } of rows.scan('handed/')) removed.add(id);
   // Record the loss before removing its evidence, so that a crash cannot hide it.
-  if (unauthentic.length > 0)
+  if (removed.size > 0)
     await rows.write([
       [positionId(node), { index, since, needsRebuild: true, hasGap }],
-      ...unauthentic.filter((id) => id !== positionId(node)).map((id) => [id, undefined] as const),
+      ...[...removed].filter((id) => id !== positionId(node)).map((id) => [id, undefined] as const),
     ]);
-  const views = new JournalViews(parts, { index, since });
+  const views = new JournalViews(parts, { index, since }, isWhole ? row : undefined);
   // Nothing shows that a row from before the inventory is missing, so these are rebuilt if the journal allows it.
   await views.catchUp(isWhole && (row.listsAll === true || journal.first > 0) ? row : undefined, hasGap);
   // The tracking start time must survive a crash, and rows that were rebuilt must be listed at once.
   if (!isWhole || row.listsAll !== true) await views.write();
   return views;
 }
+
+/** Whether a position row can be continued: it is of this journal's history, and no rebuild is due. */
+export async function fitsJournal(
+  row: JsonObject,
+  journal: Pick<ServerJournal, 'read' | 'size' | 'first'>,
+): Promise<boolean> {
+  const index = parsePosition(row)?.index;
+  if (index === undefined || index > journal.size || row.needsRebuild === true) return false;
+  // Retention may have removed the last entry that the rows reflect.
+  if (row.leaf !== undefined && index > journal.first)
+    for await (const entry of journal.read(index - 1))
+      return entry.index >= index || leafOf(entry) === row.leaf;
+  return true;
+}
+
+const leafOf = ({ envelope }: JournalEntry): string => leafHash(envelope).toString('hex');
 
 export function parsePosition({ index, since }: JsonObject): Position | undefined {
   return typeof index === 'number' && typeof since === 'number' ? { index, since } : undefined;
@@ -131,6 +147,11 @@ export class JournalViews {
   readonly #accessKeys: AccessKeyUsesView;
   readonly #receipts: ReceiptsView;
   readonly #inventory: Inventory;
+  /** The position row that this run began with, until the row names this run. */
+  #unannounced: JsonObject | undefined;
+  readonly #sources = new Sources();
+  #last: JournalEntry | undefined;
+  #leafAtStart: string | undefined;
   #applied: number;
   /** The position of the rows; -1 until this process has written them. */
   #written = -1;
@@ -139,12 +160,13 @@ export class JournalViews {
   #writing: Promise<void> | undefined;
   readonly #timer: NodeJS.Timeout | undefined;
 
-  constructor(parts: JournalViewsParts, position: Position) {
+  constructor(parts: JournalViewsParts, position: Position, row?: JsonObject) {
     const { journal, node } = parts;
+    this.#unannounced = row;
     this.#parts = parts;
     this.#clock = parts.clock ?? systemClock;
     this.permissionsChangedAt = this.#clock.now();
-    this.#inventory = new Inventory(node);
+    this.#inventory = new Inventory(node, parts.role === 'reader');
     this.#lastUsage = new LastUsageView(node, this.#inventory);
     this.counters = parts.counters;
     this.#keyOutputs = new KeyOutputsView(node, this.#inventory, parts.role === 'reader');
@@ -167,7 +189,8 @@ export class JournalViews {
   async catchUp(row: JsonObject | undefined, hasGap: boolean): Promise<void> {
     const { journal, rows, role } = this.#parts;
     for (const session of parseOpenSessions(row ?? {})) this.counters.begin(session);
-    this.#inventory.load((row?.inventory ?? {}) as Serials);
+    this.#inventory.load(row);
+    this.#leafAtStart = row?.leaf as string | undefined;
     if (role !== 'reader' && row?.listsAll !== true)
       for (const prefix of ['usage/', 'access-key/', 'handed/']) await this.#inventory.adopt(rows, prefix);
     if (role !== 'reader') await this.counters.load(rows);
@@ -176,6 +199,7 @@ export class JournalViews {
     if (hasGap || from < journal.first) this.#receipts.recordGap(await firstTime(this.#parts));
     this.#applied = Math.max(from, journal.first);
     let needsCounts = role !== 'reader';
+    this.#sources.load(row?.sources);
     for await (const entry of journal.read(this.#applied)) {
       const facts = entryFacts(entry);
       if (row === undefined && facts.name === 'JournalCutShort') this.#receipts.recordGap(facts.time);
@@ -184,12 +208,23 @@ export class JournalViews {
         needsCounts = false;
         await this.#keyOutputs.load(rows);
       }
+      if (role === undefined) this.#sources.add(entry);
       this.#apply(entry, facts);
       if (role === 'leader') await this.#lead(facts);
     }
     this.#keyOutputs.loaded();
     journal.subscribe?.((entry) => this.#apply(entry));
   }
+
+  readonly check: CheckViews = async (record, tree) => {
+    if (this.#inventory.isForeign || (await this.#sources.confirm(record, tree))) return;
+    this.#inventory.isForeign = true;
+    this.#requestRebuild(positionId(this.#parts.node));
+    throw new TlogError(
+      'mismatch',
+      'the records of past uses were derived from other entries than the tree has',
+    );
+  };
 
   /** The index of the next entry to apply. */
   get applied(): number {
@@ -264,6 +299,7 @@ export class JournalViews {
     if (facts.name === JOURNAL_TAMPERED && facts.type === 'LockholmEvent')
       this.#receipts.recordGap(facts.time);
     this.#applied = entry.index + 1;
+    this.#last = entry;
     if (this.#parts.role === undefined && this.#isDue && !this.#isClosed) void this.write();
   }
 
@@ -283,11 +319,13 @@ export class JournalViews {
     const { rows, node, report = process.emitWarning } = this.#parts;
     const index = this.#applied;
     if (index === this.#written && !this.#needsRebuild) return;
+    const leaf = this.#last ? leafOf(this.#last) : this.#leafAtStart;
     const reached = {
       index,
       since: this.lastUsage.trackingStart,
       open: this.counters.toJson(),
-      ...(this.#parts.role && { changedAt: this.permissionsChangedAt }),
+      ...(leaf !== undefined && { leaf }),
+      ...(this.#parts.role ? { changedAt: this.permissionsChangedAt } : { sources: this.#sources.toJson() }),
     };
     const views = [this.#keyOutputs, this.#lastUsage, this.#accessKeys, this.counters, this.#receipts];
     try {
@@ -296,10 +334,14 @@ export class JournalViews {
       const changes = [];
       for (const view of views) changes.push(await view.beginFlush(rows));
       const { serials: inventory, changes: lists } = this.#inventory;
-      const position = { ...reached, inventory, listsAll: true, needsRebuild: this.#needsRebuild };
+      const { runs } = this.#inventory;
+      const state = { inventory, runs, listsAll: true, needsRebuild: this.#needsRebuild };
+      const position = { ...reached, ...state };
+      if (this.#unannounced && lists.length > 0)
+        await rows.write([[positionId(node), { ...this.#unannounced, runs }]]);
       await rows.write([...changes.flat(), ...lists, [positionId(node), position]]);
       for (const view of [...views, this.#inventory]) view.commitFlush();
-      this.#written = index;
+      [this.#written, this.#unannounced] = [index, undefined];
     } catch (error) {
       for (const view of [...views, this.#inventory]) view.abortFlush();
       report(new Error(`the journal views could not be stored: ${String(error)}`, { cause: error }));

@@ -82,8 +82,9 @@ export class KeyOutputsView {
     const kind = Object.hasOwn(kinds, facts.name) ? kinds[facts.name] : undefined;
     const key = facts.uses.at(-1)?.keyArn;
     if (kind === undefined || key === undefined || facts.errorCode !== undefined) return;
-    if (entry.index < (this.#counted.get(key) ?? 0)) return;
+    // A flush that was killed may have counted the entry without listing the row, which the next one then does.
     const sums = this.#open(key);
+    if (entry.index < (this.#counted.get(key) ?? 0)) return;
     sums.index = entry.index + 1;
     if (kind.ciphertext) sums.ciphertexts += 1;
     if (kind.clear !== undefined) add(sums[kind.clear], principalOf(entry, facts), 1);
@@ -118,7 +119,7 @@ export class KeyOutputsView {
       const expected = await this.#inventory.expect(rows, rowPrefix(arn));
       const { value } = (await rows.get(id)) ?? { value: { serial: -1 } };
       // Such a row is left for the rebuild, which would trust a replacement to be complete.
-      if (value === undefined || !expected.isCurrent(id, value.serial)) {
+      if (value === undefined || !(await expected.isCurrent(id, value))) {
         rows.onUnauthentic(rowPrefix(arn));
         continue;
       }

@@ -2,6 +2,7 @@
  * Derives from the journal who was issued credentials, and who received plaintext. A row has the first and the last
  * time for one pair, so it outlives the journal's retention, and applying an entry twice changes nothing.
  */
+import type { JsonObject } from '../../../core/json.ts';
 import { RowError } from '../../database/rows-contract.ts';
 import type { JournalEntry } from '../contract.ts';
 import { type Body, type EntryFacts, parseBody } from '../entry.ts';
@@ -165,13 +166,13 @@ export class ReceiptsView {
       ...(topics.get(topic)?.values() ?? []),
     ]);
     const expected = await this.#inventory.expect(rows, topic);
-    const serials = new Map<string, unknown>();
+    const stamps = new Map<string, JsonObject>();
     for await (const { id, value } of rows.scan(rowPrefix(topic))) {
-      const { serial, ...receipt } = value ?? { serial: Infinity };
-      serials.set(id, serial);
+      const { serial: _serial, run: _run, ...receipt } = value ?? {};
+      stamps.set(id, value ?? { serial: Infinity });
       found.push({ ...GAP, ...receipt });
     }
-    if (expected.areAll(serials)) return found;
+    if (await expected.areAll(stamps)) return found;
     rows.onUnauthentic(rowPrefix(topic));
     return [...found, { ...GAP }];
   }
@@ -198,15 +199,16 @@ export class ReceiptsView {
       for (const [pair, receipt] of receipts) {
         const id = `${rowPrefix(topic)}${pair}/${this.#node}`;
         const { value } = (await rows.get(id)) ?? { value: { serial: -1 } };
-        // Such a row stays a gap until it is rebuilt.
-        if (value === undefined || !expected.isCurrent(id, value.serial)) {
+        // Such a row stays a gap until it is rebuilt. One that a rebuild has yet to list can only add to the receipt.
+        const isListed = expected.serialOf(id) !== undefined;
+        if (value === undefined || !(await expected.isCurrent(id, isListed ? value : {}))) {
           rows.onUnauthentic(id);
           continue;
         }
         widen(receipt, { ...receipt, ...value });
         const serial = nextSerial(value.serial);
         serials.set(id, serial);
-        changes.push([id, { ...receipt, serial }]);
+        changes.push([id, { ...receipt, serial, run: this.#inventory.run }]);
       }
       this.#inventory.add(topic, serials);
     }

@@ -7,7 +7,8 @@ import { assertDefined } from '../../../core/ids.ts';
 import { coalesceRuns } from '../../database/coalesce-runs.ts';
 import { JournalError, type ServerJournal } from '../contract.ts';
 import { CountersView, type OpenSession } from './counters.ts';
-import { firstTime, JournalViews, openJournalViews, parsePosition, positionId } from './journal-views.ts';
+import { positionId } from './inventory.ts';
+import { firstTime, fitsJournal, JournalViews, openJournalViews, parsePosition } from './journal-views.ts';
 import type { ViewRows } from './view-rows.ts';
 
 export interface SharedViewsParts {
@@ -44,6 +45,7 @@ export class ViewsReader {
   #views: JournalViews | undefined;
   /** The position row that `#views` began with. */
   #position = '';
+  #isWhole = false;
 
   constructor(parts: SharedViewsParts) {
     this.#parts = parts;
@@ -73,16 +75,17 @@ export class ViewsReader {
     const { journal } = this.#parts;
     const row = await this.#readPosition();
     const stored = parsePosition(row);
-    const isWhole = stored !== undefined && stored.index <= journal.size && row.needsRebuild !== true;
+    const position = JSON.stringify(row);
+    const isKnown = position === this.#position;
+    const isWhole = stored !== undefined && (isKnown ? this.#isWhole : await fitsJournal(row, journal));
     if (journal.size - (isWhole ? stored.index : journal.first) > MAX_TAIL)
       throw new JournalError('unavailable', 'The leader has not yet derived its rows from the journal.');
-    const position = JSON.stringify(row);
-    if (position === this.#position) return this.#views?.advance();
+    if (isKnown) return this.#views?.advance();
     const parts = viewParts(this.#parts, 'reader');
     const since = isWhole && stored.index >= journal.first ? stored.since : await firstTime(parts);
     const views = new JournalViews(parts, { index: stored?.index ?? 0, since });
     await views.catchUp(isWhole ? row : undefined, row.hasGap === true);
-    [this.#views, this.#position] = [views, position];
+    [this.#views, this.#position, this.#isWhole] = [views, position, isWhole];
   });
 }
 

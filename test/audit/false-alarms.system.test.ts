@@ -1,0 +1,170 @@
+/** What happens to a server without an attacker must neither hold it nor stop its checkpoints. */
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { cp } from 'node:fs/promises';
+import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
+import { test } from 'node:test';
+import { ApiClient } from '../../src/cli/api-client.ts';
+import { checkLog } from '../../src/cli/audit/tenant/check.ts';
+import { fetchEvidence } from '../../src/cli/audit/tenant/fetch.ts';
+import type { Saved } from '../../src/cli/audit/tenant/saved.ts';
+import { callOperator } from '../../src/cli/operator-client.ts';
+import { DAY_MS } from '../../src/core/clock.ts';
+import { journalPath, storePath } from '../../src/operator/data-files.ts';
+import type { CheckedRows } from '../../src/operator/operations/refused-rows.ts';
+import { findProof, requireHistory } from '../../src/operator/tree/anchor.ts';
+import { JournalError } from '../../src/platform/audit/contract.ts';
+import { FreshRows } from '../../src/platform/audit/fresh-rows/fresh-rows.ts';
+import { readRetentionStart } from '../../src/platform/audit/journal/retention.ts';
+import { engineAuthenticator } from '../../src/platform/database/engine-authenticator.ts';
+import { openRows } from '../../src/platform/database/rows.ts';
+import { defineTable, untypedTable } from '../../src/platform/database/table.ts';
+import { withCommit } from '../../src/platform/database/with-commit.ts';
+import { startSite } from '../backup/site.ts';
+import { ACCOUNT, REGION, startNode } from '../operator/node.ts';
+import { engines, folder, setUp } from '../operator/tree-site.ts';
+import { anyCaller, succeeded } from '../support/any-service.ts';
+import { createRootKey } from '../support/nodes.ts';
+import { startProcess, type TestServer } from '../support/server.ts';
+
+const table = defineTable<object>({ ...untypedTable('policy'), isDeciding: true });
+
+/** Starts the node again, with a tree that anchors its rows. `step` runs before and after each commit. */
+async function restart(site: Awaited<ReturnType<typeof setUp>>, step: () => void = () => undefined) {
+  await site.node.stop();
+  site.node = await startNode(site.data, engines);
+  const { parts, store: inner } = site.node;
+  const store = withCommit(inner, async (change) => {
+    step();
+    const result = await inner.commit(change);
+    step();
+    return result;
+  });
+  const log = { info() {}, warn() {}, error: assert.fail };
+  const fresh = new FreshRows({ ...parts, store, log, home: { account: ACCOUNT, region: REGION } }, [table]);
+  const authenticator = engineAuthenticator(engines.engine);
+  await fresh.open(authenticator);
+  const rows = await openRows(fresh.store, authenticator);
+  await requireHistory(fresh, rows);
+  await fresh.compare();
+  const tree = site.tree({ treeRows: rows, anchorRows: (kept) => fresh.anchor(kept, () => findProof(rows)) });
+  return { fresh, tree, change: () => rows.commit(table.insert(crypto.randomUUID(), {})) };
+}
+
+test('a kill before or after any commit of a change, its anchor, its checkpoint and its snapshot', async (t) => {
+  const site = await setUp(t);
+  let steps = 0;
+  for (let wasKilled = true; wasKilled; steps += 1) {
+    let left = steps;
+    const { fresh, tree, change } = await restart(site, () => assert.ok(left-- > 0, 'killed'));
+    wasKilled = await change()
+      .then(() => tree.publish(0))
+      .then(fresh.log.save)
+      .then(
+        () => false,
+        (error) => assert.match(error.message, /killed/) ?? true,
+      );
+    await (await restart(site)).tree.publish(0);
+  }
+  assert.ok(steps > 14);
+  assert.equal((await site.verify()).code, 0);
+});
+
+test('a journal that is full for many checkpoints, while rows still change', async (t) => {
+  const site = await setUp(t);
+  const { tree, change } = await restart(site);
+  await tree.publish(0);
+  const full = new JournalError('full', 'no space');
+  t.mock.method(site.node.journal, 'append', () => Promise.reject(full));
+  t.mock.getter(site.node.journal, 'failure', () => full);
+  for (let i = 0; i < 18; i++)
+    await assert.rejects(
+      change().then(() => tree.publish(0)),
+      full,
+    );
+  await (await restart(site)).tree.publish(0);
+});
+
+async function requireNoAlarm(server: TestServer): Promise<void> {
+  await callOperator(server.data, 'CreateCheckpoint', {});
+  const { Count, Incomplete, Held } = await callOperator<CheckedRows>(server.data, 'CheckRows', {});
+  assert.deepEqual([Count, Incomplete, Held], [0, false, false]);
+  assert.doesNotMatch(server.logged(), /last-usage|trusts the rows/);
+}
+
+test('a restore to a point with many anchors after the last checkpoint', async () => {
+  await using site = await startSite();
+  await site.operator('CreateCheckpoint');
+  {
+    using database = new DatabaseSync(storePath(site.path('data')), { timeout: 5000 });
+    database.exec("DELETE FROM row WHERE tbl = 'log-tree' AND id != 'head'");
+  }
+  for (let i = 0; i < 18; i++) {
+    await site.operator('CreateAccount', { Name: `later-${i}` });
+    await assert.rejects(site.operator('CreateCheckpoint'), /removed or replaced/);
+  }
+  await site.saved();
+  await site.lose();
+  await site.restore('data');
+  await site.use('data');
+  await site.operator('BeginNewLog');
+  await requireNoAlarm(site.server());
+});
+
+// The last release of schema 8 wrote this folder: a key, its uses, a checkpoint, a snapshot, and then an alias.
+test('a start on data from before anchors', async () => {
+  const data = join(folder.path, 'earlier');
+  await cp(join(import.meta.dirname, '..', 'vectors', 'data-folder-schema-8'), data, { recursive: true });
+  execFileSync('chmod', ['-R', 'u=rwX,go=', data]);
+  for (const end of ['kill', 'stop'] as const) {
+    const server = await startProcess({ data });
+    try {
+      const kms = async (name: string, input: object) =>
+        JSON.parse(succeeded(await anyCaller(server)(`kms:${name}`, input)));
+      const { KeyId } = (await kms('DescribeKey', { KeyId: 'alias/kept' })).KeyMetadata;
+      assert.equal((await kms('GetKeyLastUsage', { KeyId })).KeyLastUsage.Operation, 'Decrypt');
+      await requireNoAlarm(server);
+    } finally {
+      await server[end]();
+    }
+  }
+});
+
+test("retention, after which a tenant's check fails only if it had not seen the entries", async (t) => {
+  const data = join(folder.path, 'expiring');
+  const args = ['--journal-segment-size', '64KiB', '--journal-retention-days', '1'];
+  const NODE_OPTIONS = `--import ${import.meta.resolve('../orders/clock-ahead.ts')}`;
+  let server = await startProcess({ data, args });
+  t.after(() => server.stop());
+  const credentials = await createRootKey(data);
+  const check = (saved?: Saved) => {
+    const endpoint = new URL(server.endpoint);
+    const client = new ApiClient({ endpoint, region: 'us-east-1', credentials, ca: undefined });
+    return checkLog(fetchEvidence(client, saved), {
+      key: undefined,
+      witnesses: [],
+      saved,
+      acceptsLoss: false,
+    });
+  };
+  const fill = async () => {
+    for (let i = 0; i < 60; i++) await anyCaller(server)('kms:ListKeys', {});
+  };
+  const early = await check();
+  for (const _ of [1, 2]) await fill();
+  const late = await check(early.saved);
+  await server.stop();
+  // Requests are signed with the present time, so only the server that expires entries is ahead.
+  server = await startProcess({ data, args, env: { NODE_OPTIONS, CLOCK_AHEAD_MS: String(3 * DAY_MS) } });
+  while ((await readRetentionStart(journalPath(data))).first === 0) {
+    await fill();
+    await requireNoAlarm(server);
+  }
+  await server.kill();
+  server = await startProcess({ data, args });
+  await requireNoAlarm(server);
+  assert.equal((await check()).hasGap, true);
+  await assert.rejects(check(early.saved), /have expired, but the last check ended/);
+  await check(late.saved);
+});
