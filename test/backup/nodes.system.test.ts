@@ -82,6 +82,8 @@ async function addObjects(server: TestServer, name: string): Promise<void> {
   }
 }
 
+const checkpoint = ({ data }: TestServer) => callOperator(data, 'CreateCheckpoint', {});
+
 /** Creates a key that is used and another that is disabled. */
 async function addKeys(server: TestServer): Promise<void> {
   const client = kms(server);
@@ -90,6 +92,8 @@ async function addKeys(server: TestServer): Promise<void> {
   checks.push(async (later) =>
     assert.deepEqual(Buffer.from((await kms(later).decrypt({ CiphertextBlob })).Plaintext ?? []), Plaintext),
   );
+  // This anchors the rows. It may fail while a leader is replaced, but a false alarm fails the server's stop.
+  await checkpoint(server).catch(() => undefined);
   const KeyId = await create();
   await client.disableKey({ KeyId });
   checks.push((later) =>
@@ -132,6 +136,7 @@ test('a restore moves a server from SQLite to an empty database', async () => {
   assert.ok(!readdirSync(a.data).some((name) => /^(?:journal|node|lockholm\.db.*)$/.test(name)));
   await assert.rejects(kms(b).listKeys({}), /suspended/);
   await callOperator(b.data, 'PromoteServer', { UpToDate: true });
+  await Promise.all(nodes.map(checkpoint));
   for (const check of checks) await check(a);
   assert.deepEqual((await logOf(b)).slice(0, log.length), log);
 });
@@ -201,6 +206,7 @@ test('a frozen leader and a killed one lose nothing, and a restore leads back to
   assert.equal(restored.code, 0, restored.stderr);
   const back = await start('back');
   await callOperator(back.data, 'PromoteServer', { UpToDate: true });
+  await checkpoint(back);
   for (const check of checks) await check(back);
   const whole = await logOf(back);
   assert.deepEqual(whole.slice(0, log.length), log);
@@ -260,6 +266,7 @@ test('a repository in a bucket follows nodes through a rotation of the seal, and
   const last = await cluster.add({ data: path('from-bucket'), args: target });
   await callOperator(last.data, 'PromoteServer', { UpToDate: true });
   await addKeys(last);
+  await checkpoint(last);
   for (const check of checks) await check(last);
 });
 

@@ -60,6 +60,7 @@ const connected = () =>
   );
 async function nothingIsLost(): Promise<void> {
   await site.use('data');
+  await site.operator('CreateCheckpoint');
   await connected();
   for (const CiphertextBlob of ciphertexts) {
     await until(
@@ -90,6 +91,7 @@ await connected();
 for (const input of [{}, { Origin: 'AWS_CLOUDHSM', CustomKeyStoreId }])
   await encryptUnder((await kms('CreateKey', input)).KeyMetadata.KeyId);
 succeeded(await s3('PUT', '/files/before', { body: 'kept' }));
+await site.operator('CreateCheckpoint');
 const before = await site.saved();
 await site.use('data');
 
