@@ -115,9 +115,10 @@ test('an old copy opens nothing that is created after a rotation, and forges no 
   assert.deepEqual(rowsUnder(old), []);
   const refused = allRows().filter((row) => !rowIsAuthentic(now.rowKey, viewRowFacts(row), row.mac));
   // The pages of the rows' states are authenticated by their hashes, which their root lists.
+  // The row `anchor` only orders commits, and has no MAC.
   const root = rowsUnder(now).find(({ table }) => table === 'row-states') ?? assert.fail();
   const { pages } = JSON.parse(Buffer.from(root.content).toString());
-  assert.deepEqual(refused.map(({ id }) => id).sort(), ['forged', ...pages, 'state'].sort());
+  assert.deepEqual(refused.map(({ id }) => id).sort(), ['anchor', 'forged', ...pages, 'state'].sort());
   withDatabase((db) => db.exec(`DELETE FROM row WHERE id = 'forged'`));
 
   await nothingIsLost();
