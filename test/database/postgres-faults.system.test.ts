@@ -149,6 +149,21 @@ test('lost commits are detected, even after another node has reused their positi
   await assert.rejects(newcomer.position(), /which a node has seen/);
 });
 
+test('the commit that the error names can be accepted, although the node has seen a later one', async (t) => {
+  const url = await postgres.createDatabase();
+  const store = await open(t, url);
+  let seen: unknown[] = [];
+  await loseCommitsOf(async () => {
+    await store.commit({ put: [row('a')] });
+    seen = Object.values((await sql(url, 'SELECT schema, position, mark FROM lockholm.head'))[0] ?? {});
+    await store.commit({ put: [row('b')] });
+  });
+  // A statement that is sent again still has the mark of its first attempt.
+  await assert.rejects(store.database.query('SELECT lockholm.checked_head($1, $2, $3)', seen));
+  const [, mark = ''] = /lacks commit ([0-9a-f-]{36})/.exec((await store.failed).message) ?? [];
+  await open(t, url, { acceptLoss: { mark, custodians: 'custodian-rules' } });
+});
+
 test('a loss is found from the file of a stopped node, and refused by all until it is accepted', async (t) => {
   const [url, other] = [await postgres.createDatabase(), await postgres.createDatabase()];
   const [file, second] = [postgres.writeFile('first-node', ''), postgres.writeFile('second-node', '')];

@@ -27,6 +27,7 @@ export interface WitnessOptions {
 }
 
 const LINE = /^([0-9a-f-]{36}) (\d{10}) (\d{18}) ([0-9a-f-]{36})\n$/;
+const NAMED = /lacks commit ([0-9a-f-]{36}), which this node/;
 
 const ACCEPT = `UPDATE lockholm.head SET lost = '{}', accepted = accepted + 1, unrecorded = unrecorded || lost
   WHERE $1::uuid = ANY (lost) AND NOT EXISTS (SELECT FROM lockholm.stored_row WHERE tbl = $2)`;
@@ -61,7 +62,7 @@ export class Witness {
     this.#history = history;
     if (file !== undefined) this.#load(file);
     this.failed = database.failed.then(async (error) => {
-      if (error.code === 'corrupt') this.#recording = this.#record(address);
+      if (error.code === 'corrupt') this.#recording = this.#record(address, error);
       await this.#recording;
       return error;
     });
@@ -134,13 +135,15 @@ export class Witness {
   }
 
   /** The failed pool refuses all statements, so this uses another. If it fails, the next start finds the loss again. */
-  async #record(address: PostgresAddress): Promise<void> {
+  async #record(address: PostgresAddress, { message }: StoreError): Promise<void> {
     if (this.#seen === undefined) return;
+    // The operator accepts the commit that the error names. A repeated statement names an older one than `seen`.
+    const named = NAMED.exec(message)?.[1] ?? this.#seen.mark;
     const { id, accepted } = this.#history;
     try {
       await using closing = new AsyncDisposableStack();
       const database = closing.adopt(new Database(address), (open) => open.close());
-      await database.query(RECORD, [id, accepted, this.#seen.mark]);
+      await database.query(RECORD, [id, accepted, named]);
     } catch {
       // The node stops with the error that reports the loss.
     }
