@@ -86,9 +86,12 @@ test('everything that was acknowledged has outlasted the later faults', async ()
 test('a failover that lost commits stops all nodes until the loss is accepted, and the checker finds it', async () => {
   const standby = await site.startStandby();
   await standby.stop();
-  const load = await checker.load(clients, async () => {
+  let missing: readonly string[] = [];
+  const load = await checker.load(clients, async ({ calls }) => {
     await site.primary().stop('immediate');
     await standby.start();
+    // A call that is still running can write its event to the new primary.
+    missing = [...calls].map((call) => `${call} is missing in the log`);
     await site.failOver(standby);
     await until('all nodes have stopped', () =>
       nodes.every(({ server }) => /^lockholm: .*has lost acknowledged commits/m.test(server.logged())),
@@ -102,7 +105,9 @@ test('a failover that lost commits stops all nodes until the loss is accepted, a
   await node.start(['--accept-lost-commit', commit]);
   const { lost, misrecorded } = await checker.verifyAll();
   assert.ok(lost.length > 0);
-  assert.equal(misrecorded.length, load.calls.size);
+  assert.ok(missing.length > 0);
+  assert.deepEqual(misrecorded.slice(0, missing.length), missing);
+  assert.ok(misrecorded.every((line) => line.endsWith('is missing in the log')));
   const counts = [1, load.calls.size, load.failed.length, load.checks, lost.length, 0, misrecorded.length];
   table.set('a failover loses commits, which is detected', counts);
 });
