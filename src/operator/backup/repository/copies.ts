@@ -17,7 +17,7 @@ export function ignoreLost(error: NodeJS.ErrnoException): undefined {
   if (!['ENOENT', 'EIO', 'EACCES', 'EISDIR'].includes(error.code ?? '')) throw error;
 }
 
-/** What a row knows about its content. */
+/** A row has these checksums of its content. */
 export type Checksums = Pick<FileRef, 'gmac' | 'sha256'>;
 
 /** A local file, or the content itself. With null, only an existing copy will do. */

@@ -22,7 +22,7 @@ import {
   startName,
 } from './repository.ts';
 
-/** What the process of a repository offers. */
+/** The process of a repository offers these calls. */
 export interface UnguardedAccess extends WritableRepository {
   /** See `writeCopy`. */
   copy(name: string, source: CopySource): Promise<boolean>;

@@ -7,7 +7,7 @@ import { fingerprintOf } from '../repository/removals.ts';
 import type { Repository } from '../repository/repository.ts';
 import { listNumbered, pointName, pointNumberOf } from '../repository/repository.ts';
 
-/** By path and offset. */
+/** The keys are path and offset. */
 type Fingerprints = Map<string, Map<number, number>>;
 
 const rangesOf = (all: Fingerprints, path: string) => all.getOrInsertComputed(path, () => new Map());
