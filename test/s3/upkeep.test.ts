@@ -119,15 +119,18 @@ test('the check reads all objects and reports damage', folderOnly, async () => {
   const altered = await putFile('altered');
   const ofKms = await putFile('kms%0Aforged%1B', { 'x-amz-server-side-encryption': 'aws:kms' });
   const twice = await putFile('dsse', { 'x-amz-server-side-encryption': 'aws:kms:dsse' });
+  const kms = { 'x-amz-server-side-encryption': 'aws:kms' };
+  const alteredKms = await putFile('kms', kms);
+  await expectPut(s3, '/checked/small-kms', 'small', kms);
   const usage = await usageOf('checked');
-  assert.deepEqual(usage?.Current, { Objects: 5, Bytes: 12 * KIB * KIB + 5 });
+  assert.deepEqual(usage?.Current, { Objects: 7, Bytes: 15 * KIB * KIB + 10 });
 
   const whole = await check();
   const { Damaged, Unread, Total, Done } = whole.found;
-  assert.deepEqual([whole.code, Damaged, Unread], [0, 0, 1], JSON.stringify(whole.found));
+  assert.deepEqual([whole.code, Damaged, Unread], [0, 0, 0], JSON.stringify(whole.found));
   assert.deepEqual(Done, Total);
 
-  for (const path of [altered, twice]) {
+  for (const path of [altered, twice, alteredKms]) {
     const bytes = await readFile(path);
     bytes[2 * KIB * KIB] = ~(bytes[2 * KIB * KIB] ?? 0) & 0xff;
     await writeFile(path, bytes);
@@ -135,15 +138,20 @@ test('the check reads all objects and reports damage', folderOnly, async () => {
   await rm(ofKms);
   const after = await check();
   assert.equal(after.code, 1);
-  assert.deepEqual([after.found.Damaged], [3]);
+  assert.deepEqual([after.found.Damaged], [4]);
   const named = after.found.Problems.map((problem) => problem.Object);
-  assert.deepEqual(named.toSorted(), ['checked/altered', 'checked/dsse', 'checked/kms\nforged\x1b']);
+  assert.deepEqual(named.toSorted(), [
+    'checked/altered',
+    'checked/dsse',
+    'checked/kms',
+    'checked/kms\nforged\x1b',
+  ]);
   assert.equal((await s3('GET', '/checked/intact')).status, 200);
   const shown = await run('check');
   assert.match(shown.stdout, /checked\/kms\\u000aforged\\u001b: /);
   assert.match(shown.stdout, /incomplete uploads are not checked/);
   assert.match(
     shown.stdout,
-    /3 are damaged\. [\s\S]*checked\/altered: object file \w+: chunk 3\d is not authentic/,
+    /4 are damaged\. [\s\S]*checked\/altered: object file \w+: chunk 3\d is not authentic/,
   );
 });

@@ -53,7 +53,7 @@ function show({ Done, Unread, Damaged, Problems, Failure: failure }: StorageChec
   );
   if (Unread > 0)
     print(
-      `${Unread} of them are encrypted with KMS or customer-provided keys, which this check does not use: their files are ` +
+      `${Unread} of them have no checksum, and are under KMS or customer-provided keys, which this check does not use: their files are ` +
         'there, with a valid header and a plausible size. Other damage shows only when they are read.',
     );
   if (Damaged === 0) {

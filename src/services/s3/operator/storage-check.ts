@@ -22,7 +22,7 @@ const output = structure(
     Failure: text,
     Total: usage,
     Done: usage,
-    /** The number of SSE-KMS and SSE-C objects. Only their names, sizes and headers were checked. */
+    /** The number of SSE-KMS and SSE-C objects without a checksum. Only their names, sizes and headers were checked. */
     Unread: count,
     Damaged: count,
     /** The damaged objects. The list may be truncated; `Damaged` has the total. */
