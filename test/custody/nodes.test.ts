@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
+import { keepSealOffDisk } from '../../src/custody/ask/seal-remedy.ts';
 import type { NodeHost } from '../../src/custody/collect/sources.ts';
 import type { Declared } from '../../src/custody/declarations.ts';
 import { factsOfKind } from '../../src/custody/facts.ts';
@@ -36,7 +37,7 @@ async function setUp(t: TestContext, own = machine) {
       machine: () => withNodes(own, kms.rows, generation),
       declarations: async () => [{ from: 0, facts: declared, host: 'this', user: '' }],
     };
-    const { subjects, warnings } = await reporterOf(kms, { declared, sources }).about(Arn);
+    const { subjects, warnings, custodians } = await reporterOf(kms, { declared, sources }).about(Arn);
     const subject = subjects[0] ?? assert.fail();
     const { facts, notes } = subject;
     const roots = factsOfKind(facts, 'root').filter(({ party }) => !party.startsWith('thief'));
@@ -44,6 +45,7 @@ async function setUp(t: TestContext, own = machine) {
       subject,
       facts,
       warnings,
+      custodians,
       notes: notes.join('\n'),
       roots: roots.map(({ party, host }) => `${party}@${host}`).sort(),
     };
@@ -123,6 +125,23 @@ test('the weakest seal of any node counts until the seal is rotated', async (t) 
   assert.equal(await isInClear(1), true);
   await join({}, 2);
   assert.equal(await isInClear(2), false);
+});
+
+test('the notes on the seal cover the slots of every node', async (t) => {
+  const { join, report } = await setUp(t, { ...machine, seal: { ...byQuorum, heldSlots: ['quorum-1'] } });
+  await join({ host: 'kms-2', seal: { ...byQuorum, heldSlots: ['pkcs11-1'], isDeclaredOffDisk: true } });
+  const notes = (await report()).custodians.join('\n');
+  assert.match(notes, /count as one party: quorum-1 and pkcs11-1/);
+  assert.match(notes, /declared that a copy of the disks cannot open a slot/);
+});
+
+test('the advice on the seal is for the weakest node', async (t) => {
+  const own = { ...machine, seal: { ...machine.seal, leftoverSteps: ['Move the earlier seals.'] } };
+  const { kms, join } = await setUp(t, own);
+  const steps = async () => keepSealOffDisk(await withNodes(own, kms.rows, 1)).steps.join(' ');
+  assert.match(await steps(), /^Move the earlier seals\. Do so on every node/);
+  await join({ host: 'kms-2', seal: machine.seal });
+  assert.match(await steps(), /^Move the seal to another disk/);
 });
 
 test('a node counts the database even without the rows of hosts', async () => {

@@ -10,16 +10,16 @@ import {
   credentialName,
   FRONT,
   kmsUserName,
-  SEAL,
   SECRETS_FOLDER,
   SESSION_KEY,
   unlockName,
 } from '../collect/names.ts';
 import type { Credentials, Machine } from '../collect/sources.ts';
-import { CLEAR, type Fact, type FactOf, factsOfKind, TENANT } from '../facts.ts';
+import { CLEAR, type Fact, factsOfKind, TENANT } from '../facts.ts';
 import { trackedSecrets } from '../inventory.ts';
 import type { FoundSubject } from '../report/found-subject.ts';
 import { NEW_KEY, NEW_MATERIAL, NEW_STORE, newClusters, newMaterial } from '../what-if.ts';
+import { isOpenSeal, keepSealOffDisk } from './seal-remedy.ts';
 
 export interface Remedy {
   readonly what: string;
@@ -35,7 +35,7 @@ export interface Situation {
   readonly collected: Collected;
   /** The active access keys of the subject's account. */
   readonly credentials: readonly Credentials[];
-  readonly seal: Machine['seal'];
+  readonly machine: Machine;
   /** Whether a tenant asks, who cannot work on the server's machine. */
   readonly isForTenant: boolean;
 }
@@ -102,7 +102,7 @@ export function remediesInPlace(situation: Situation): readonly Remedy[] {
     const isExposure = (fact: Fact) => fact.fact === 'ever' && fact.material === secret;
     return facts.some(isExposure) ? [{ what, steps, changeFacts: without(isExposure) }] : [];
   };
-  const byOperator = [...onTheMachine, keepSealOffDisk(situation.seal)];
+  const byOperator = [...onTheMachine, keepSealOffDisk(situation.machine)];
   const machine = situation.isForTenant ? byOperator.map(leaveToOperator) : byOperator;
   return [
     ...machine.slice(0, 2),
@@ -129,11 +129,6 @@ const leaveToOperator = (remedy: Remedy): Remedy => ({
       : `Ask the operator to run: ${step}`,
   ),
 });
-
-const isOpenSeal = (fact: Fact): fact is FactOf<'stored'> =>
-  fact.fact === 'stored' &&
-  fact.under === CLEAR &&
-  (fact.secret === SEAL || fact.secret.startsWith(`${SEAL}:`));
 
 const onTheMachine: readonly Remedy[] = [
   {
@@ -172,28 +167,6 @@ const onTheMachine: readonly Remedy[] = [
     changeFacts: without(isOpenSeal),
   },
 ];
-
-const keepSealOffDisk = ({ leftoverSteps, rotated }: Machine['seal']): Remedy => ({
-  what: leftoverSteps
-    ? 'leave no earlier seal on the machine'
-    : 'keep the seal on another disk than the data',
-  steps: leftoverSteps ?? [
-    `Move the seal${rotated === undefined ? '' : ' and any earlier ones'} to another disk, and restart the server with --seal and its path.`,
-  ],
-  changeFacts: sealOnOtherDisk,
-});
-
-/** Everyone who can read the old place can read the new one, except a thief of the data's disk. */
-function sealOnOtherDisk(facts: readonly Fact[]): readonly Fact[] {
-  const old = new Set(facts.filter(isOpenSeal).map(({ place }) => place));
-  const moved = (place: string) => `${place} on another disk`;
-  return facts.flatMap((fact): readonly Fact[] => {
-    if (isOpenSeal(fact)) return [{ ...fact, place: moved(fact.place) }];
-    const isMoved = (fact.fact === 'place' || fact.fact === 'reader') && old.has(fact.place);
-    if (!isMoved || (fact.fact === 'reader' && fact.party === 'thief-of-disk')) return [fact];
-    return [fact, { ...fact, place: moved(fact.place) }];
-  });
-}
 
 function moveSavedSecrets({ collected: { holdings } }: Situation): readonly Remedy[] {
   const saved = holdings

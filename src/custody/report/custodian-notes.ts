@@ -8,6 +8,7 @@ import { toIsoTime } from '../basis.ts';
 import { backupExists } from '../collect/backups.ts';
 import type { Collector } from '../collect/collector.ts';
 import { weakestQuorum } from '../collect/custodians.ts';
+import { machinesOf } from '../collect/nodes.ts';
 import type { People } from '../collect/people.ts';
 import type { Credentials, Machine, Sources } from '../collect/sources.ts';
 import { exposedAfterRotation } from '../seal-exposures.ts';
@@ -19,7 +20,7 @@ export async function custodianNotes(
   { custodianContext: { custodians, people, credentials }, backups, machine }: Collector,
   { rows, now, approvedActions = () => listActions(rows) }: Sources,
 ): Promise<readonly string[]> {
-  const sealed = sealNotes(machine.seal, credentials);
+  const sealed = sealNotes(machine, credentials);
   if (custodians === undefined)
     return ['This server has no custodians: its staff need no approvals.', ...sealed];
   const isOlder = ({ created }: { readonly created: number }) => created <= custodians.established;
@@ -60,16 +61,16 @@ export async function custodianNotes(
   ];
 }
 
-function sealNotes(
-  { heldSlots = [], isDeclaredOffDisk, rotated }: Machine['seal'],
-  credentials: readonly Credentials[],
-): readonly string[] {
+function sealNotes(machine: Machine, credentials: readonly Credentials[]): readonly string[] {
+  // The seals of nodes can have different slots, but they have the same root key.
+  const seals = machinesOf(machine).map(({ seal }) => seal);
+  const { rotated } = machine.seal;
   const slots = [
     ...listing(
       'The verdicts go by the weakest slot of the seal, and keys in use are in the engine’s memory. The holders of these slots, past or present, count as one party',
-      heldSlots,
+      [...new Set(seals.flatMap(({ heldSlots = [] }) => heldSlots))],
     ),
-    ...(isDeclaredOffDisk
+    ...(seals.some(({ isDeclaredOffDisk }) => isDeclaredOffDisk)
       ? ['The operator declared that a copy of the disks cannot open a slot of the seal.']
       : []),
   ];

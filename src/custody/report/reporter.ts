@@ -297,8 +297,8 @@ export class Reporter {
     const credentials = collector.credentialsOf(found.account);
     const pause = () => this.#parts.admit?.(found, collected) ?? turn();
     const isForTenant = this.#parts.viewer !== undefined;
-    const { seal } = collector.machine;
-    const advice = await advise({ who, found, collected, credentials, seal, isForTenant, collect, pause });
+    const { machine } = collector;
+    const advice = await advise({ who, found, collected, credentials, machine, isForTenant, collect, pause });
     const log = await describeLog(this.#parts.tree);
     return {
       subject: found.name,
