@@ -358,6 +358,15 @@ groups:
           summary: An HSM is locked, halted, erased, unreachable, out of disk space or without its device.
           description: Its cluster works as long as another HSM is active. `lockholm status` shows the cause and the command that
             fixes it.
+      - alert: LockholmNodeLost
+        expr: lockholm_problem{kind="NodeLost"} == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A node has stopped sending heartbeats without shutting down, so fewer nodes serve the calls.
+          description: "`lockholm status` names its host and data folder. The problem ends when a node starts there, or after a
+            day. If you have replaced the node under another host name, silence the alert until then."
       - alert: LockholmDiskLow
         expr: lockholm_problem{kind="DiskLow"} == 1
         for: 10m
@@ -366,7 +375,8 @@ groups:
         annotations:
           summary: A disk has less than 10% and less than 50 GiB free.
           description: Enlarge the disk before calls fail. `lockholm storage usage` shows the space that S3 uses. The journal
-            grows without limit unless `journal-retention-days` is set. On nodes, raise `store-size` with the disk.
+            grows without limit unless `journal-retention-days` is set. On nodes, raise `store-size` with the disk, and
+            run `lockholm reload`.
       - alert: LockholmStoreSizeUnknown
         expr: lockholm_problem{kind="StoreSizeUnknown"} == 1
         for: 5m

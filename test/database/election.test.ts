@@ -1,6 +1,7 @@
 /** Nodes in one process, with one store and a database clock that the test sets. They send heartbeats only when told. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
+import { DAY_MS } from '../../src/core/clock.ts';
 import { endGeneration, fenceSeal } from '../../src/operator/seal/fence.ts';
 import { ignoreConflict } from '../../src/platform/database/conflict.ts';
 import { Election } from '../../src/platform/database/election.ts';
@@ -18,7 +19,7 @@ async function setUp(t: TestContext) {
   t.after(() => opened.destroy());
   const authenticator = new HmacAuthenticator();
   const database = { time: Date.UTC(2026, 0, 1) };
-  async function node(name: string) {
+  async function node(name: string, place = { host: name, folder: '/data' }) {
     const state = { offset: 0, beforeTakeover: async () => {}, stopped: Promise.resolve() };
     const store = fenceCommits(
       withCommit(opened.store, async (change) => {
@@ -40,7 +41,7 @@ async function setUp(t: TestContext) {
       leadership,
       clock: { now: () => database.time + state.offset },
       databaseTime: async () => database.time,
-      facts: () => ({ release: '1.2.3', host: name, isPlainHttp: false }),
+      facts: () => ({ release: '1.2.3', ...place, isPlainHttp: false }),
       log: { info: () => undefined, warn: () => undefined },
     });
     await election.beat();
@@ -139,9 +140,31 @@ test('a node whose clock is over a minute off does not lead, and no leader is a 
   assert.ok(b.leadership.isLeading);
 });
 
-test('the leader removes the row of a node an hour after its last heartbeat', async (t) => {
+test('a dead node is lost until another starts in its place, and a clean stop loses none', async (t) => {
+  const { database, a, node } = await setUp(t);
+  database.time += LEASE_MS;
+  await a.election.beat();
+  const others = [await node('c'), await node('d', { host: 'b', folder: '/other' })];
+  for (const { election } of [...others, a])
+    assert.deepEqual(
+      election.lostNodes.map(({ host }) => host),
+      ['b'],
+    );
+  const successor = await node('e', { host: 'b', folder: '/data' });
+  assert.deepEqual(successor.election.lostNodes, []);
+  await a.election.beat();
+  for (const { election } of [...others, successor]) await election.stop();
+  database.time += LEASE_MS;
+  await a.election.beat();
+  assert.deepEqual(a.election.lostNodes, []);
+});
+
+test('the leader removes the row of a lost node a day after its last heartbeat', async (t) => {
   const { database, a } = await setUp(t);
-  database.time += 3_600_001;
+  database.time += DAY_MS;
+  await a.election.beat();
+  assert.equal((await a.election.readRoster()).nodes.length, 2);
+  database.time += 1;
   await a.election.beat();
   assert.deepEqual(
     (await a.election.readRoster()).nodes.map(({ id }) => id),

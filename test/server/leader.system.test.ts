@@ -184,9 +184,11 @@ test('a frozen leader is replaced, its job is finished, and it follows after the
   await kms(follower).decrypt({ CiphertextBlob });
   await until(async () => (await domain()).Rotation === undefined);
   assert.deepEqual((await status(follower)).Nodes?.map(({ State }) => State).sort(), ['leader', 'silent']);
+  assert.ok((await problemsOf(follower)).includes('NodeLost'));
   const later = (await kms(follower).createKey({})).KeyMetadata?.KeyId;
   thaw();
   await until(async () => (await stateOf(leader)) === 'running');
+  await until(async () => !(await problemsOf(follower)).includes('NodeLost'));
   await kms(leader).decrypt({ CiphertextBlob });
   await kms(leader).encrypt({ KeyId: later, Plaintext });
   await until(() => leader.logged().includes('no longer leads'));

@@ -76,7 +76,11 @@ test('with store-size, a flood of allowed calls is throttled before the database
   };
   assert.ok((await problemsOf(b)).includes('StoreSizeUnknown'));
   await reloadB('journal-budget: 1MiB\nstore-size: 1024GiB');
-  assert.ok(!(await problemsOf(b)).includes('StoreSizeUnknown'));
+  assert.doesNotMatch((await problemsOf(b)).join(), /StoreSizeUnknown|SettingsDiffer/);
+  // The other node has no size, so it takes this one, even after a reload of its own.
+  await callOperator(a.data, 'ReloadSettings', {});
+  assert.ok((await problemsOf(a)).includes('SettingsDiffer'));
+  assert.ok(!(await problemsOf(a)).includes('StoreSizeUnknown'));
   await flood();
   await reloadB('journal-budget: 1MiB\nstore-size: 1MiB');
   await until(async () => (await problemsOf(b)).includes('DiskLow'));
@@ -87,7 +91,7 @@ test('with store-size, a flood of allowed calls is throttled before the database
       ({ name }: Error) => name === 'ThrottlingException',
     ),
   );
-  await reloadB('');
+  await reloadB('store-size: 1024GiB');
 });
 
 test('a setting waits for the custodians on every node, and their approval holds on all', async () => {

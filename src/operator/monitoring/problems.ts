@@ -276,13 +276,21 @@ export const problemRows = {
     advice:
       'Its cluster works as long as another HSM is active. `lockholm status` shows the cause and the command that fixes it.',
   },
+  NodeLost: {
+    level: 'warning',
+    minutes: 5,
+    summary: 'A node has stopped sending heartbeats without shutting down, so fewer nodes serve the calls.',
+    advice:
+      '`lockholm status` names its host and data folder. The problem ends when a node starts there, or after a day. ' +
+      'If you have replaced the node under another host name, silence the alert until then.',
+  },
   DiskLow: {
     level: 'warning',
     minutes: 10,
     summary: 'A disk has less than 10% and less than 50 GiB free.',
     advice:
       'Enlarge the disk before calls fail. `lockholm storage usage` shows the space that S3 uses. ' +
-      'The journal grows without limit unless `journal-retention-days` is set. On nodes, raise `store-size` with the disk.',
+      'The journal grows without limit unless `journal-retention-days` is set. On nodes, raise `store-size` with the disk, and run `lockholm reload`.',
   },
   StoreSizeUnknown: {
     level: 'warning',

@@ -3,7 +3,7 @@
  * with the lease. Safety does not depend on any clock, because the leader's commits require its term (leader.ts).
  */
 
-import type { Clock } from '../../core/clock.ts';
+import { type Clock, DAY_MS } from '../../core/clock.ts';
 import type { Log } from '../../core/log.ts';
 import { coalesceRuns } from './coalesce-runs.ts';
 import { ignoreConflict, retryConflicts } from './conflict.ts';
@@ -12,6 +12,7 @@ import { hasDeletion } from './feed-listeners.ts';
 import type { Leadership } from './leader.ts';
 import {
   isAlive,
+  isReplaced,
   LEADER_ROW,
   LEASE_MS,
   leaderTable,
@@ -48,8 +49,8 @@ type TermRow = Stored<{ readonly node: string }>;
 
 const HEARTBEAT_MS = LEASE_MS / 5;
 const MAX_CLOCK_OFFSET_MS = 60_000;
-/** `status` shows a dead node for this long. */
-const DEAD_KEPT_MS = 3_600_000;
+/** A dead node that is not replaced is reported for this long. */
+const DEAD_KEPT_MS = DAY_MS;
 const VACANT = 'vacant';
 
 export class Election {
@@ -90,6 +91,12 @@ export class Election {
   get leaderProblem(): string | undefined {
     if (this.#hasExpired) return 'this node cannot write its heartbeat';
     return this.#roster.leader === undefined ? 'no node holds the lease' : undefined;
+  }
+
+  /** The nodes that have neither stopped cleanly nor been replaced, but send no heartbeats. */
+  get lostNodes(): readonly NodeRecord[] {
+    const { nodes, time } = this.#roster;
+    return nodes.map(({ value }) => value).filter((node) => !isAlive(node, time) && !isReplaced(node, nodes));
   }
 
   /** Resolves after the first heartbeat, and rejects if it fails. */
@@ -235,7 +242,10 @@ export class Election {
 
   async #removeDead(): Promise<void> {
     const { nodes, time } = this.#roster;
-    const dead = nodes.filter(({ value }) => time - value.seen > DEAD_KEPT_MS);
+    // A replaced node would count as lost again if its row outlasted that of its successor.
+    const dead = nodes.filter(
+      ({ value }) => !isAlive(value, time) && (time - value.seen > DEAD_KEPT_MS || isReplaced(value, nodes)),
+    );
     if (dead.length > 0)
       await this.#parts.rows.commit(joinChanges(dead.map(nodeTable.delete))).catch(ignoreConflict);
   }

@@ -9,6 +9,8 @@ import { defineTable } from './table.ts';
 export interface NodeFacts {
   readonly release: string;
   readonly host: string;
+  /** Its data folder. Absent if an earlier release wrote the row. */
+  readonly folder?: string;
   /** Whether other machines can call it without TLS. */
   readonly isPlainHttp: boolean;
   /** Present while it runs the jobs. */
@@ -50,6 +52,12 @@ export const endedSealTable = defineTable<object>({ name: 'ended-seal', ...ofRun
 export const LEASE_MS = 10_000;
 
 export const isAlive = ({ seen }: NodeRecord, now: number): boolean => now - seen < LEASE_MS;
+
+/** Whether a node has started in the place of this one since its last heartbeat. A data folder has one node at a time. */
+export const isReplaced = ({ host, folder, seen }: NodeRecord, all: readonly Stored<NodeRecord>[]): boolean =>
+  all.some(
+    ({ value }) => value.started > seen && value.host === host && (!folder || value.folder === folder),
+  );
 
 export const listNodes = (rows: Rows): Promise<readonly Stored<NodeRecord>[]> =>
   Array.fromAsync(scanAll(rows, nodeTable, ''));

@@ -171,6 +171,12 @@ function detectorsOf(
     NotPromoted: () => (backups.suspension.isDrill() ? settings.data : undefined),
     AccountsSuspended: () => listed(backups.suspension.accounts.map(({ id }) => id)),
     NoLeader: () => services.joined?.election.leaderProblem,
+    NodeLost: () =>
+      listed(
+        services.joined?.election.lostNodes.map(({ host, folder }) =>
+          [host, folder ?? []].flat().join(':'),
+        ) ?? [],
+      ),
     SettingsDiffer: (stored) =>
       listed([
         ...(unsealed.sharedSettings?.differing() ?? []),

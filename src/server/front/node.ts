@@ -26,6 +26,7 @@ export async function joinNodes(
   const facts = {
     release: lockholmVersion(),
     host: hostname(),
+    folder: data,
     isPlainHttp: tlsCert === null && !isLoopback(listen.host),
   };
   /** The services replace `work`, which has members while this node runs the jobs. */

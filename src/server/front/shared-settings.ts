@@ -1,6 +1,6 @@
 /**
  * The settings that must be equal on all nodes, because they decide who gets access or what is deleted. They are one
- * row, which the first start and each reload write. A node with other values warns, and obeys the row.
+ * row. A start adds the values that it lacks, and a reload replaces them. A node with other values warns, and obeys the row.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -8,7 +8,7 @@ import type { JsonObject } from '../../core/json.ts';
 import type { Log } from '../../core/log.ts';
 import { TaskQueue } from '../../core/task-queue.ts';
 import { SHARED_SETTINGS_ROW as ROW, sharedSettingsTable as table } from '../../operator/shared-settings.ts';
-import { ignoreConflict, retryConflicts } from '../../platform/database/conflict.ts';
+import { retryConflicts } from '../../platform/database/conflict.ts';
 import type { FrontRows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import { settingRows } from '../settings/settings.ts';
 import type { LiveSettings } from './live-settings.ts';
@@ -34,8 +34,7 @@ export class SharedSettings {
   /** Applies the row to `live` from now on. `roots` is the content of this node's file of attestation roots. */
   static async open(live: LiveSettings, rows: FrontRows, roots: string | undefined, log: Log) {
     const settings = new SharedSettings(live, rows, roots);
-    if ((await rows.get(table, ROW)) === undefined)
-      await rows.commit(table.insert(ROW, settings.#own())).catch(ignoreConflict);
+    await settings.#write((stored) => ({ ...settings.#own(), ...stored }));
     rows.watch(table, () => settings.load());
     await settings.load();
     settings.#atStart = settings.#stored?.value ?? {};
@@ -70,13 +69,8 @@ export class SharedSettings {
 
   /** Makes the values of this node those of all. */
   async publish(): Promise<void> {
-    await retryConflicts(async () => {
-      const [stored] = await this.#rows.getTogether([[table, ROW]]);
-      // A node of a later release may have added settings.
-      const values = { ...stored?.value, ...this.#own() };
-      if (!isDeepStrictEqual(values, stored?.value))
-        await this.#rows.commit(table.upsert(ROW, stored, values));
-    });
+    // A node of a later release may have added settings.
+    await this.#write((stored) => ({ ...stored, ...this.#own() }));
     await this.load();
   }
 
@@ -90,8 +84,18 @@ export class SharedSettings {
     });
   }
 
+  #write(merge: (stored: JsonObject | undefined) => JsonObject): Promise<void> {
+    return retryConflicts(async () => {
+      const [stored] = await this.#rows.getTogether([[table, ROW]]);
+      const values = merge(stored?.value);
+      if (!isDeepStrictEqual(values, stored?.value))
+        await this.#rows.commit(table.upsert(ROW, stored, values));
+    });
+  }
+
   #own(): JsonObject {
-    const { own } = this.#live;
+    // A node that lacks the size of the database must not take it from the others.
+    const own = { ...this.#live.own, storeSize: this.#live.own.storeSize || undefined };
     const values = shared.map(({ key, name }) => [key, key === ROOTS ? this.#ownRoots : own[name]]);
     // The row has no undefined members, and equal values must compare as equal.
     return JSON.parse(JSON.stringify(Object.fromEntries(values)));

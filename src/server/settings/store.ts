@@ -62,6 +62,7 @@ export const storeRows: readonly SettingRow[] = [
     default: '0',
     defaultText: 'not known',
     parse: optionalSize,
+    isShared: true,
     reloads: true,
   }),
   row('nodes', {
