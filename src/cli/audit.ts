@@ -3,6 +3,7 @@ import { registerCheckpoint } from './audit/checkpoint.ts';
 import { registerExport } from './audit/export.ts';
 import { registerNewLog } from './audit/new-log.ts';
 import { registerOperator } from './audit/operator.ts';
+import { registerRepair } from './audit/repair.ts';
 import { registerShow } from './audit/show.ts';
 import { registerTail } from './audit/tail.ts';
 import { registerVerify } from './audit/verify.ts';
@@ -19,5 +20,6 @@ export function registerAudit(program: Command): void {
   registerVerify(audit);
   registerCheckpoint(audit);
   registerNewLog(audit);
+  registerRepair(audit);
   registerExport(audit);
 }

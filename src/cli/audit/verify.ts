@@ -76,7 +76,7 @@ async function verifyAsOperator(options: VerifyOptions) {
   const saved = await loadSaved(State);
   try {
     const { note, key, ...result } = await verifyLog(options.data, given ?? saved?.key, saved, witnesses);
-    const gone = result.Removed + result.ErasedBodies;
+    const gone = result.Removed + result.ErasedBodies + result.Lost;
     if (options.all && gone > 0)
       throw new TlogError('mismatch', `${gone} entries were removed, or their bodies erased`);
     await save(State, key, note);
@@ -157,6 +157,7 @@ async function verifyLog(
     GoneBeforeTree: first,
     Removed: entries.removed,
     ErasedBodies: entries.erasedBodies,
+    Lost: entries.lost,
     Later: entries.later,
     Approvals: approvals.counts,
   };
@@ -177,6 +178,7 @@ async function printResult(result: Awaited<ReturnType<typeof verifyAsOperator>>)
       ...counted(result.GoneBeforeTree, 'entries that were gone before the tree was built'),
       ...counted(result.Removed, 'entries that retention has removed; their hashes are intact'),
       ...counted(result.ErasedBodies, 'bodies that were erased'),
+      ...counted(result.Lost, 'entries that were lost, and replaced by lockholm audit repair'),
       ...counted(result.Later, 'entries after the checkpoint'),
     ],
     [

@@ -116,6 +116,12 @@ const OWN_TYPE = Buffer.from('"type":"LockholmEvent"');
 export const isOwnEvent = (event: { readonly envelope: Uint8Array }): boolean =>
   view(event.envelope).lastIndexOf(OWN_TYPE) !== -1;
 
+export const ENTRY_LOST = 'EntryLost';
+const LOST_NAME = Buffer.from(`"name":"${ENTRY_LOST}"`);
+/** Whether a repair has put this entry in the place of a damaged one. */
+export const isLostEntry = (event: { readonly envelope: Uint8Array }): boolean =>
+  envelopeIncludes(event, LOST_NAME) && isOwnEvent(event);
+
 /** The facts of an entry that subscribers of the journal use. */
 export type EntryFacts = Pick<
   EventFacts,

@@ -7,7 +7,7 @@ import { createHash, type Hash } from 'node:crypto';
 import { assertDefined } from '../../../core/ids.ts';
 import { TaskQueue } from '../../../core/task-queue.ts';
 import type { JournalEntry, ServerJournal } from '../../../platform/audit/contract.ts';
-import { Batch } from '../../../platform/audit/journal/batch.ts';
+import { Batch, ERASED_BODY } from '../../../platform/audit/journal/batch.ts';
 import { FRAME_HEAD, setWriteNumber } from '../../../platform/audit/journal/frames.ts';
 import {
   chainStart,
@@ -104,7 +104,7 @@ export class JournalSegments {
       }
       tail.chain.update(createHash('sha256').update(LEAF_PREFIX).update(envelope).digest());
       tail.log += FRAME_HEAD + ENVELOPE_AT + envelope.length;
-      tail.bodies += FRAME_HEAD + body.length;
+      tail.bodies += FRAME_HEAD + (body.length || ERASED_BODY.length);
       tail.size = index + 1;
       tail.lastEvent = id;
     }
@@ -190,7 +190,7 @@ export class JournalSegments {
     let batch: Batch | undefined;
     for await (const entry of this.#entries(since?.size ?? segment.first, end)) {
       batch ??= new Batch();
-      void batch.add(entry);
+      batch.addStored(entry);
       const { chunk } = batch;
       if (chunk.log.length + chunk.bodies.length < COPY_CHUNK && entry.index + 1 < end) continue;
       for (const kind of KINDS) {

@@ -4,13 +4,16 @@ import type { EncodedEvent } from '../contract.ts';
 import { ENVELOPE_MAX } from '../event.ts';
 import { BODY_MAX } from '../event-body.ts';
 import { SALT_SIZE } from '../event-buffers.ts';
-import { FRAME_HEAD } from './frames.ts';
+import { ERASED, FRAME_HEAD } from './frames.ts';
 import { ENVELOPE_AT, LEAF_SIZE } from './segment-reader.ts';
 import type { Chunk } from './segment-writer.ts';
 
 const START = 64 * 1024;
 /** A buffer that a burst of events made larger than this is not reused. */
 const KEEP_MAX = 4 * 1024 * 1024;
+
+/** An erased body is written as this, because its length is no longer known. */
+export const ERASED_BODY = Buffer.alloc(SALT_SIZE + 1);
 
 class GrowableBuffer {
   buffer = Buffer.alloc(START);
@@ -66,6 +69,13 @@ export class Batch {
     this.#bodies.buffer.set(body, at);
     this.#events.push(event);
     return this.#done.promise;
+  }
+
+  /** Adds an entry that was read from a journal, where its body may have been erased. */
+  addStored(entry: EncodedEvent): void {
+    const [at, isErased] = [this.#bodies.size, entry.body.length === 0];
+    void this.add(isErased ? { ...entry, body: ERASED_BODY } : entry);
+    if (isErased) this.#bodies.buffer.writeUInt32BE(ERASED + ERASED_BODY.length, at);
   }
 
   get chunk(): Chunk {

@@ -16,7 +16,7 @@ export interface Frame {
   /** A view of the reader's buffer. */
   readonly payload: Buffer;
 }
-const ERASED = 0x8000_0000;
+export const ERASED = 0x8000_0000;
 
 /** Parses the frame at `at`. Returns `short` if its end is missing, and `bad` if no record can have such a length. */
 export function parseFrame(buffer: Buffer, at: number, max: number): Frame | 'short' | 'bad' {
@@ -43,7 +43,7 @@ export const writeNumberOf = (frame: Frame, number: number, version: SegmentVers
 
 /** Stamps each record in place with `write`, the number of the first record of this write. */
 export function setWriteNumber(records: Buffer, write: number): void {
-  for (let at = 0; at < records.length; at += FRAME_HEAD + records.readUInt32BE(at))
+  for (let at = 0; at < records.length; at += FRAME_HEAD + (records.readUInt32BE(at) & ~ERASED))
     records.writeUInt32BE(write, at + 4);
 }
 

@@ -84,7 +84,9 @@ async function closedSegment(folder: string, first: number, expected: RetentionS
     first,
     count: scanned.count,
     ...scanned.end,
-    chain: scanned.chain.digest('hex'),
+    chain: scanned.hasLostEntries
+      ? (await readHeader(folder, first + scanned.count)).previous.toString('hex')
+      : scanned.chain.digest('hex'),
     lastTime: scanned.lastTime,
     marks: scanned.marks,
   };

@@ -94,7 +94,8 @@ export function decodeSegmentHeader(kind: FileKind, bytes: Buffer, path: string)
 export function damaged(path: string, offset: number, why: string): JournalError {
   return new JournalError(
     'corrupt',
-    `The journal is damaged: ${path}, byte ${offset}: ${why}. Nothing was changed. Restore this file from a ` +
-      'backup or a replica; to continue without its events, move the whole journal folder away and keep it.',
+    `The journal is damaged: ${path}, byte ${offset}: ${why}. Nothing was changed. To get this file back, ` +
+      'run lockholm backup restore into a new folder, and copy both files of the segment from its journal. If no backup ' +
+      'has them, lockholm audit repair keeps what is intact in a closed segment. To continue without any events, move the whole journal folder away and keep it.',
   );
 }

@@ -197,7 +197,7 @@ export function isIntactLog(frame: Frame): boolean {
 }
 
 /** Returns the hex SHA-256 that an envelope records for its body, without parsing the JSON. */
-function bodyHash(log: Frame): string {
+export function bodyHash(log: Frame): string {
   const at = log.payload.indexOf(BODY_FIELD, ENVELOPE_AT) + BODY_FIELD.length;
   return log.payload.toString('latin1', at, at + HASH_HEX);
 }

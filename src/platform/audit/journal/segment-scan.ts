@@ -3,7 +3,7 @@
  * file.
  */
 import type { Hash } from 'node:crypto';
-import { entryAccount, entryTime } from '../entry.ts';
+import { entryAccount, entryTime, isLostEntry } from '../entry.ts';
 import { AccountIndexBuilder } from './account-index.ts';
 import { chainStart, type SegmentHeader } from './segment-file.ts';
 import { isMarkDue } from './segment-index.ts';
@@ -19,6 +19,8 @@ export interface ScannedSegment {
   readonly torn: Sizes;
   /** The running hash of the header and all leaf hashes. */
   readonly chain: Hash;
+  /** Whether a repair has replaced entries, and so changed the chain value. */
+  readonly hasLostEntries: boolean;
   readonly lastTime: number;
   readonly marks: readonly Mark[];
   readonly byAccount: AccountIndexBuilder;
@@ -43,7 +45,7 @@ async function readAll(reader: SegmentReader) {
   const chain = chainStart(reader.header);
   const marks: Mark[] = [];
   const leaves = Buffer.alloc(LEAF_SIZE * 1024);
-  let [pending, lastTime] = [0, 0];
+  let [pending, lastTime, hasLostEntries] = [0, 0, false];
   const byAccount = new AccountIndexBuilder();
   do {
     for (let record = reader.take(); record !== undefined; record = reader.take()) {
@@ -54,10 +56,11 @@ async function readAll(reader: SegmentReader) {
         chain.update(leaves);
         pending = 0;
       }
+      hasLostEntries ||= isLostEntry(record);
       lastTime = entryTime(record);
       byAccount.add(record, entryAccount(record), lastTime);
     }
   } while (await reader.more());
   chain.update(leaves.subarray(0, pending));
-  return { chain, marks, lastTime, byAccount };
+  return { chain, hasLostEntries, marks, lastTime, byAccount };
 }

@@ -3,7 +3,14 @@ import { hash } from 'node:crypto';
 import { HASH_SIZE, TlogError } from '../../../core/tlog/merkle.ts';
 import { type ReadTile, TILE_WIDTH, type TileTree } from '../../../core/tlog/tiles.ts';
 import type { JournalEntry } from '../contract.ts';
-import { entryTime, envelopeIncludes, leafText, type ParsedEvent, parseEvent } from '../entry.ts';
+import {
+  entryTime,
+  envelopeIncludes,
+  isLostEntry,
+  leafText,
+  type ParsedEvent,
+  parseEvent,
+} from '../entry.ts';
 
 export interface StoredLog {
   readonly readTile: ReadTile;
@@ -20,6 +27,8 @@ export interface VerifiedEntries {
   /** Entries that retention has removed. Only their hashes were checked. */
   readonly removed: number;
   readonly erasedBodies: number;
+  /** Entries that a repair has put in the place of damaged ones. */
+  readonly lost: number;
   /** The times of the first and the last entry that was checked, in milliseconds since the epoch. */
   readonly times: readonly [number, number] | undefined;
   /** Entries after the end of the tree. */
@@ -37,7 +46,7 @@ export async function verifyEntries(
   progress: (index: number) => void,
   onEntry: (entry: JournalEntry) => void,
 ): Promise<VerifiedEntries> {
-  const counts = { checked: 0, removed: 0, erasedBodies: 0, later: 0 };
+  const counts = { checked: 0, removed: 0, erasedBodies: 0, lost: 0, later: 0 };
   let next = first;
   let tile: { index: number; hashes: Buffer } = { index: -1, hashes: Buffer.alloc(0) };
   let [oldest, newest]: (JournalEntry | undefined)[] = [];
@@ -65,6 +74,7 @@ export async function verifyEntries(
     if (!log.checksBodies) checkBody(entry);
     onEntry(entry);
     if (entry.body.length === 0) counts.erasedBodies += 1;
+    if (isLostEntry(entry)) counts.lost += 1;
     [oldest, newest] = [oldest ?? entry, entry];
     counts.checked += 1;
     next += 1;
