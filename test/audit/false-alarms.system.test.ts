@@ -1,7 +1,7 @@
 /** What happens to a server without an attacker must neither hold it nor stop its checkpoints. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { cp } from 'node:fs/promises';
+import { cp, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { test } from 'node:test';
@@ -152,7 +152,9 @@ test("retention, after which a tenant's check fails only if it had not seen the 
     for (let i = 0; i < 60; i++) await anyCaller(server)('kms:ListKeys', {});
   };
   const early = await check();
-  for (const _ of [1, 2]) await fill();
+  // The next check is at the start of a segment. If one ended just after it, the entries in between would expire unseen.
+  const segments = async () => (await readdir(journalPath(data))).filter((name) => name.endsWith('.log'));
+  while ((await segments()).length < 2) await anyCaller(server)('kms:ListKeys', {});
   const late = await check(early.saved);
   await server.stop();
   // Requests are signed with the present time, so only the server that expires entries is ahead.

@@ -43,7 +43,7 @@ after(async () => {
 
 type StoredRow = [tbl: string, id: string, version: number, content: Uint8Array, mac: Uint8Array];
 
-/** One store with its journal. Only `start` may be called while its server runs. */
+/** One store with its journal. Its server must not run during `fork`. */
 interface History {
   start(): Promise<TestServer>;
   fork(): Promise<History>;
@@ -59,11 +59,11 @@ const inFolder = (data: string): History => ({
     return inFolder(`${data}-fork`);
   },
   async rows(where) {
-    using database = new DatabaseSync(storePath(data));
+    using database = new DatabaseSync(storePath(data), { timeout: 10_000 });
     return database.prepare(`SELECT * FROM row WHERE ${where}`).all().map(Object.values) as StoredRow[];
   },
   async replace(where, rows) {
-    using database = new DatabaseSync(storePath(data));
+    using database = new DatabaseSync(storePath(data), { timeout: 10_000 });
     database.exec(`DELETE FROM row WHERE ${where}`);
     for (const row of rows) database.prepare('INSERT INTO row VALUES (?, ?, ?, ?, ?)').run(...row);
     await rm(treeHeadsPath(data), { force: true });

@@ -153,9 +153,10 @@ for (const prefix of ['receipt/', 'usage/', 'access-key/', 'handed/'])
     await stored();
     const genuine = await read();
     await database.query(`DELETE FROM lockholm.stored_row WHERE id LIKE '${prefix}%'`);
-    const damaged = await tryRead();
-    if (prefix === 'receipt/') assert.match(JSON.stringify(damaged), /"holder":"unknown"/);
-    else assert.equal(damaged, 'RowError');
+    // The first read of the damage starts the rebuild, during which the other rows can be refused too.
+    if (prefix === 'receipt/')
+      assert.match(JSON.stringify(await audit.receipts(keyArn())), /"holder":"unknown"/);
+    else assert.equal(await tryRead(), 'RowError');
     const latest = (found: unknown) => (Array.isArray(found) ? [found[0].at(-1), ...found.slice(1)] : found);
     await until(async () => isDeepStrictEqual(latest(await tryRead()), latest(genuine)));
   });

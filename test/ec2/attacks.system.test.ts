@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
-import { readdir } from 'node:fs/promises';
 import { test } from 'node:test';
 import { deriveBlocks } from '../../src/core/kdf.ts';
 import { storePath } from '../../src/operator/data-files.ts';
@@ -15,6 +14,7 @@ import { lockholm } from '../support/command-line.ts';
 import { blockOf, putInput } from '../support/ebs.ts';
 import { NbdClient } from '../support/nbd-client.ts';
 import { needsOneServer } from '../support/one-server.ts';
+import { listPoolFiles } from '../support/volume-host.ts';
 import {
   allowed,
   attachment,
@@ -200,7 +200,7 @@ test('a snapshot that completes has exactly the blocks of its checksum, whatever
 test('racing calls on one volume have one winner, and leave no grant or image behind', async () => {
   const [key, second] = [await site.newKey(), await site.newKey()];
   const images = async () =>
-    (await readdir(site.server().volumes, { recursive: true })).filter((name) =>
+    (await listPoolFiles(site.server().volumes)).filter((name) =>
       /\/(?:vol|snap|source)-[^/]*\.map$/.test(name),
     );
   const before = new Set(await images());

@@ -8,7 +8,6 @@ import {
   existsSync,
   mkdirSync,
   mkdtempSync,
-  readdirSync,
   readFileSync,
   rmSync,
   writeFileSync,
@@ -40,7 +39,7 @@ import { startNodes } from '../support/nodes.ts';
 import { sql, startPostgres } from '../support/postgres.ts';
 import { postgresFolder, requirePrograms } from '../support/programs.ts';
 import type { TestServer } from '../support/server.ts';
-import { startVolumeHost } from '../support/volume-host.ts';
+import { listPoolFiles, startVolumeHost } from '../support/volume-host.ts';
 
 await requirePrograms('postgres', 'nbdcopy');
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-volume-host-'));
@@ -245,8 +244,8 @@ test('a restored database has its volumes, but only once the host is given to it
   const created = await lockholm(['backup', 'create', path('backup'), '--data', follower.node.data]);
   assert.equal(created.code, 0, created.stderr);
   await follower.call('ec2:DeleteVolume', { VolumeId: deleted });
-  const files = () => readdirSync(path('host', 'volumes'), { recursive: true }).join();
-  await until(async () => !files().includes(deleted) && !files().includes('backup-'));
+  const isLeft = (name: string) => name.includes(deleted) || name.includes('backup-');
+  await until(async () => !(await listPoolFiles(path('host', 'volumes'))).some(isLeft));
   const store = ['--store', await postgres.createDatabase()];
   const data = path('restored');
   const { stderr } = await lockholm([

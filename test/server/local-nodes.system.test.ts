@@ -1,7 +1,7 @@
 /** `lockholm serve --nodes`: several nodes on one port. */
 
 import assert from 'node:assert/strict';
-import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
@@ -61,7 +61,8 @@ test('one reload reaches every node', async () => {
 test('a node that dies is restarted on the same port', async () => {
   const [killed = 0] = fronts();
   process.kill(killed, 'SIGKILL');
-  await until(async () => !fronts().includes(killed));
+  // A dying process loses its command line before its socket, which until then gets connections.
+  await until(async () => !existsSync(`/proc/${killed}`));
   await callOnNewConnections();
   for (const data of folders)
     assert.equal(

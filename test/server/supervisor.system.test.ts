@@ -122,7 +122,7 @@ for (const signal of ['SIGTERM', 'SIGINT'] as const) {
     await served();
     const children = await pids();
     const answer = ask('/slow-answer');
-    await sleep(50);
+    await until('the request', () => read('accepted'));
     running.kill(signal);
     assert.equal(await exitOf(running), 0);
     assert.match((await answer) ?? '', /^[0-9a-f]{32}$/);
@@ -189,7 +189,9 @@ test('a missing seal stops the server only if no engine has the root key', async
   const running = start();
   await served();
   rmSync(join(folder, 'seal'));
-  process.kill((await pids()).slow, 'SIGKILL');
+  const before = await pids();
+  process.kill(before.slow, 'SIGKILL');
+  await until('a new process', async () => ((await pids()).slow === before.slow ? undefined : true));
   await served();
   const { fast, slow } = await pids();
   process.kill(fast, 'SIGKILL');

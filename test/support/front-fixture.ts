@@ -29,7 +29,10 @@ const supervisor = listenToSupervisor({
 });
 const client: EngineClient = new EngineClient({ onPairLost: (lane) => supervisor.pairLost(lane) });
 const server = createServer(async (request, response) => {
-  if (request.url === '/slow-answer') await new Promise((resolve) => setTimeout(resolve, 300));
+  if (request.url === '/slow-answer') {
+    note('accepted', 'true');
+    await new Promise((resolve) => setTimeout(resolve, 300));
+  }
   const [{ value }] = await Promise.all([
     client.call('random', { length: 16 }),
     client.call('createDomain', { dev: false }).catch(() => undefined),

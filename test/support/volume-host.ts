@@ -3,6 +3,8 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { randomBytes, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
+import { readdir } from 'node:fs/promises';
+import { join } from 'node:path';
 import { defaultBackoff } from '../../src/platform/processes/backoff.ts';
 import { VolumeClient } from '../../src/volume-host/client.ts';
 import { VolumeProcess } from '../../src/volume-host/host-process.ts';
@@ -40,6 +42,17 @@ export function startVolumeProcess(data: string, port = 0) {
     return host.stop();
   };
   return { client, host, stop };
+}
+
+/** Lists the files of all pools. The host may remove a pool's folder meanwhile. */
+export async function listPoolFiles(volumes: string): Promise<readonly string[]> {
+  const names = await Array.fromAsync(await readdir(volumes), (pool) =>
+    readdir(join(volumes, pool)).then(
+      (files) => [pool, ...files.map((file) => `${pool}/${file}`)],
+      (error) => (['ENOENT', 'ENOTDIR'].includes(error.code) ? [] : Promise.reject(error)),
+    ),
+  );
+  return names.flat();
 }
 
 /** Returns what an NBD client needs to connect. */
