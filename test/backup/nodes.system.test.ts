@@ -16,12 +16,14 @@ import { folderRepository, initRepository } from '../../src/operator/backup/repo
 import { verifyRepository } from '../../src/operator/backup/verify.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
 import { BucketClient } from '../../src/platform/bucket/client.ts';
+import { MARKER_KEY } from '../../src/services/s3/content/bucket/marker.ts';
 import { anyCaller, succeeded } from '../support/any-service.ts';
 import { bucketFlags, startLockholmStore } from '../support/buckets.ts';
 import { lockholm } from '../support/command-line.ts';
 import { startFaultyProxy } from '../support/faulty-proxy.ts';
+import { freeAddress } from '../support/free-address.ts';
 import { createRootKey, startNodes } from '../support/nodes.ts';
-import { sql, startPostgres, unusedPort } from '../support/postgres.ts';
+import { sql, startPostgres } from '../support/postgres.ts';
 import { killProcesses, processesOf } from '../support/processes.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startProcess, type TestServer } from '../support/server.ts';
@@ -126,7 +128,7 @@ test('a restore moves a server from SQLite to an empty database', async () => {
   const restored = await restore('a', '--store', url, ...objects);
   assert.equal(restored.code, 0, restored.stderr);
   assert.match((await restore('again', '--store', url, ...objects)).stderr, /is not empty/);
-  const admin = `127.0.0.1:${await unusedPort()}`;
+  const admin = await freeAddress();
   const waiting = start('b', '--store', url, ...objects, '--admin-listen', admin);
   await until(async () => (await fetch(`http://${admin}/readyz`).catch(() => undefined))?.status === 503);
   await assert.rejects(start('a', '--store', await postgres.createDatabase()), /another database/);
@@ -288,8 +290,9 @@ test('retention of the journal and deletion of content wait for the backup', asy
   const firstEntry = async ({ data }: TestServer) => (await readJournal(data).next()).value?.index;
   const isContent = (url = '') => /[0-9a-f]{32}$/.test(url);
   let failures = Infinity;
-  proxy.choose = ({ method, url }) =>
+  const failReads: typeof proxy.choose = ({ method, url }) =>
     method === 'GET' && isContent(url) && failures-- > 0 ? 'fail' : undefined;
+  proxy.choose = failReads;
 
   // Three days ago, an object was deleted before its content could be copied.
   const systemClockOffset = -3 * DAY_MS;
@@ -309,6 +312,8 @@ test('retention of the journal and deletion of content wait for the backup', asy
   await sql(database, 'DROP SCHEMA past CASCADE');
 
   renameSync(repository, path('away'));
+  // Deletions do not wait for a repository that is away. A node that cannot renew its marker makes none.
+  proxy.choose = ({ method, url }) => (method === 'PUT' && url?.endsWith(MARKER_KEY) ? 'fail' : undefined);
   const waiting = await startWith('./fast-retention.ts');
   await callOperator(waiting.data, 'AcknowledgeClock', {});
   await callOperator(waiting.data, 'CreateCheckpoint', {});
@@ -318,6 +323,7 @@ test('retention of the journal and deletion of content wait for the backup', asy
   renameSync(path('away'), repository);
 
   failures = 3;
+  proxy.choose = failReads;
   const node = await startWith('./fast-retention.ts');
   await until(async () => proxy.requests.some((line) => line.startsWith('DELETE') && isContent(line)));
   await until(async () => (await firstEntry(node)) !== 0);

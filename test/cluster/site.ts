@@ -8,7 +8,8 @@ import { promisify } from 'node:util';
 import { createSealFile } from '../../src/engine/seal/file.ts';
 import { Checker, findLeader, until } from '../../tools/cluster/checker.ts';
 import { Client } from '../../tools/cluster/client.ts';
-import { bucketFlags, findPorts, startLockholmStore } from '../support/buckets.ts';
+import { bucketFlags, startLockholmStore } from '../support/buckets.ts';
+import { reservePorts } from '../support/free-address.ts';
 import { createRootKey, STORE_SIZE } from '../support/nodes.ts';
 import { sql, startPostgres, type TestPostgres, unprivileged } from '../support/postgres.ts';
 import { processesOf } from '../support/processes.ts';
@@ -86,7 +87,7 @@ export async function startSite(started: AsyncDisposableStack, diskSize: string)
   started.defer(() => store.stop());
   let primary = first;
 
-  const [seal, objects, port] = [join(folder, 'seal'), store.newPrefix(), await findPorts()];
+  const [seal, objects, port] = [join(folder, 'seal'), store.newPrefix(), await reservePorts()];
   createSealFile(seal);
   const common = [STORE_SIZE, '--seal', seal, '--objects', objects.url, ...bucketFlags('objects', objects)];
   const nodes = await Array.fromAsync([0, 1, 2], async (i) => {

@@ -11,14 +11,8 @@ import { inspect } from 'node:util';
 import { connectToStore } from '../../src/cli/database.ts';
 import { parsePostgresUrl } from '../../src/platform/database/postgres/address.ts';
 import { openPostgresStore } from '../../src/platform/database/postgres/store.ts';
-import {
-  POSTGRES_PASSWORD,
-  sql,
-  startPostgres,
-  unprivileged,
-  unusedPort,
-  waitForDatabase,
-} from '../support/postgres.ts';
+import { reservePorts } from '../support/free-address.ts';
+import { POSTGRES_PASSWORD, sql, startPostgres, unprivileged, waitForDatabase } from '../support/postgres.ts';
 import { postgresFolder, requirePrograms } from '../support/programs.ts';
 import { ids, isCode, row } from './fixtures.ts';
 
@@ -65,7 +59,7 @@ async function assertNodesAgree(t: TestContext, url: string) {
 test('nodes that race lose no update', async (t) => assertNodesAgree(t, await postgres.createDatabase()));
 
 test('the same holds through PgBouncer, with two connections in transaction mode', async (t) => {
-  const port = await unusedPort();
+  const port = await reservePorts();
   const settings = `[databases]\n* = host=127.0.0.1 port=${postgres.port}\n[pgbouncer]
 listen_addr = 127.0.0.1\nlisten_port = ${port}\nunix_socket_dir =\npool_mode = transaction\ndefault_pool_size = 2
 server_reset_query = DISCARD ALL\nserver_reset_query_always = 1

@@ -1,12 +1,12 @@
 /** Runs the shell blocks of docs/use/hsms-on-your-machine.md in their order, in one shell, with ports that are free. */
 import assert from 'node:assert/strict';
-import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { root } from '../clients/environment.ts';
 import { temporaryFolder } from '../operator/node.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../support/documents.ts';
 import { programEnvironment } from '../support/environment.ts';
+import { reservePorts } from '../support/free-address.ts';
 import { requirePrograms } from '../support/programs.ts';
 
 await requirePrograms('python-clients', 'bash');
@@ -16,7 +16,7 @@ const endJobs = `set -m; trap 'for job in $(jobs -p); do kill -- -$job; done; wa
 
 test('a server uses HSMs of another machine as the page says', { timeout: 120_000 }, async () => {
   const folder = await temporaryFolder();
-  const port = 20_000 + 8 * randomInt(1_500);
+  const port = await reservePorts();
   const blocks = shellBlocks('docs/use/hsms-on-your-machine.md').join('\n').replaceAll(':2220', `:${port}`);
   try {
     const { code, stdout, stderr } = await runShell([lockholmFunction, endJobs, blocks].join('\n'), {

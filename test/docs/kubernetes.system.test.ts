@@ -20,7 +20,8 @@ import { parse, parseAllDocuments } from 'yaml';
 import { lockholmVersion } from '../../src/cli/version.ts';
 import { until } from '../backup/site.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';
-import { POSTGRES_PASSWORD, sql, startPostgres, unusedPort } from '../support/postgres.ts';
+import { freeAddress } from '../support/free-address.ts';
+import { POSTGRES_PASSWORD, sql, startPostgres } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { endpointOf } from '../support/server.ts';
 import { startVolumeHost } from '../support/volume-host.ts';
@@ -66,8 +67,8 @@ async function start(t: TestContext, { command, env, mounts }: Container) {
       symlinkSync(join('..data', name), join(root, path, name));
     }
   }
-  const admin = `127.0.0.1:${await unusedPort()}`;
-  const listen = `127.0.0.1:${await unusedPort()}`;
+  const admin = await freeAddress();
+  const listen = await freeAddress();
   const move = (text: string) =>
     text
       .replaceAll(/(?<=^| )\//g, `${root}/`)

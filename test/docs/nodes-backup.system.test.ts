@@ -14,8 +14,9 @@ import { until } from '../backup/site.ts';
 import { lockholm } from '../support/command-line.ts';
 import { lockholmFunction, runShell, serveFunction, shellBlocks } from '../support/documents.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';
+import { freeAddress } from '../support/free-address.ts';
 import { createRootKey, startNodes } from '../support/nodes.ts';
-import { sql, startPostgres, unusedPort } from '../support/postgres.ts';
+import { sql, startPostgres } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { endpointOf, startProcess, type TestServer } from '../support/server.ts';
 
@@ -111,7 +112,7 @@ test('a newer node waits for the upgrade, after which older nodes answer 503 and
   t.after(() => cluster.stop());
   const [older] = cluster.nodes as [TestServer];
   const main = newerRelease();
-  const admin = `127.0.0.1:${await unusedPort()}`;
+  const admin = await freeAddress();
   const env = { ...common, LOCKHOLM_STORE: url, LOCKHOLM_SEAL: cluster.seal };
   const newer = spawn(
     process.execPath,

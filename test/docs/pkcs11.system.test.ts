@@ -6,7 +6,6 @@ import {
   createPublicKey,
   generateKeyPairSync,
   randomBytes,
-  randomInt,
   verify,
   X509Certificate,
 } from 'node:crypto';
@@ -17,6 +16,7 @@ import { after, before, test } from 'node:test';
 import { addressText } from '../../src/hsm/client/address.ts';
 import { runShell, shellBlocks } from '../support/documents.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';
+import { reservePorts } from '../support/free-address.ts';
 import { ADMIN, ALICE, TestCluster } from '../support/hsm-cluster.ts';
 import { HsmCommands } from '../support/hsm-command.ts';
 import { clientModule, reachCluster } from '../support/p11-kit.ts';
@@ -42,7 +42,7 @@ const otherCluster = new TestCluster('cluster-otherother2');
 const stranger = await otherCluster.active();
 const files = new HsmCommands(cluster, ...hsms);
 const read = (name: string): Buffer => readFileSync(files.path(name));
-const port = 20_000 + randomInt(12_000);
+const port = await reservePorts();
 const PIN = `${ALICE.user}:${ALICE.password}`;
 chmodSync(files.write('askpass', '#!/bin/sh\necho "$PIN"\n'), 0o700);
 chmodSync(files.write('lockholm', `#!/bin/sh\nexec '${process.execPath}' '${lockholmMain}' "$@"\n`), 0o700);

@@ -6,7 +6,8 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { lockholmFunction, runShell, serveFunction, shellBlocks } from '../support/documents.ts';
 import { programEnvironment } from '../support/environment.ts';
-import { POSTGRES_PASSWORD, startPostgres, unusedPort } from '../support/postgres.ts';
+import { freeAddress } from '../support/free-address.ts';
+import { POSTGRES_PASSWORD, startPostgres } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
 
 await requirePrograms('postgres', 'bash');
@@ -27,7 +28,7 @@ test('a node starts, and a command creates the first access key', async (t) => {
   const env = {
     ...programEnvironment,
     HOME: cwd,
-    LOCKHOLM_LISTEN: `127.0.0.1:${await unusedPort()}`,
+    LOCKHOLM_LISTEN: await freeAddress(),
     LOCKHOLM_CONSOLE_LISTEN: 'off',
   };
   const { code, stdout, stderr } = await runShell([lockholmFunction, serveFunction, script].join('\n'), {

@@ -1,6 +1,6 @@
 /** One cluster on several hosts, under kills and partitions. The tests run in their order. */
 import assert from 'node:assert/strict';
-import { randomInt, randomUUID } from 'node:crypto';
+import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { copyFileSync, existsSync, mkdirSync } from 'node:fs';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
@@ -59,7 +59,7 @@ const [a, b, c] = await Promise.all([
   startZone('c', '127.0.0.4'),
 ]);
 const server = await startServer({
-  args: ['--hsm-port', String(20_000 + 8 * randomInt(1_500))],
+  args: ['--hsm-port', String(a.machine.hsmPort)],
   env: { LOCKHOLM_HSM_HOSTS: JSON.stringify([a.setting, b.setting, c.setting]) },
 });
 const user = new HsmUser(server);

@@ -16,7 +16,6 @@ import {
   utimesSync,
   writeFileSync,
 } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -27,6 +26,7 @@ import { anyCaller, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
 import { lockholmFunction, runShell } from '../support/documents.ts';
 import { programEnvironment } from '../support/environment.ts';
+import { freeAddress } from '../support/free-address.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 import { createToken, tokenKinds, tokenPrograms } from '../support/tokens.ts';
@@ -100,14 +100,6 @@ async function startSealed(
 const problemOf = async (data: string): Promise<string> =>
   (await sealWhen(data, ({ Slots }) => Slots[0]?.Problem)).Slots[0]?.Problem ?? '';
 
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address() as AddressInfo;
-  await once(server.close(), 'close');
-  return port;
-}
-
 test('two of three custodians unseal a server, which is alive and not ready until then', async (t) => {
   const site = await startSealed(
     t,
@@ -150,7 +142,7 @@ test('two of three custodians unseal a server, which is alive and not ready unti
     'AWS_SHARED_CREDENTIALS_FILE=data/credentials AWS_CONFIG_FILE=data/config lockholm custody report';
   assert.match(await site.shell(asTenant), /count\s+as\s+one\s+party:\s+quorum-1/);
 
-  const admin = `127.0.0.1:${await freePort()}`;
+  const admin = await freeAddress();
   const unseal = async () => {
     await sealWhen(data, ({ Sealed }) => Sealed);
     const get = (path: string) => fetch(`http://${admin}${path}`);

@@ -24,8 +24,9 @@ import { bucketFlags, startLockholmStore } from '../support/buckets.ts';
 import { lockholm } from '../support/command-line.ts';
 import { apiOf, type Credentials, consoleUrlOf, credentialsIn, REGION } from '../support/console.ts';
 import { approvedRequest, establishCustodians, runApproved, runFile } from '../support/custodians.ts';
+import { freeAddress } from '../support/free-address.ts';
 import { startNodes } from '../support/nodes.ts';
-import { sql, startPostgres, unusedPort } from '../support/postgres.ts';
+import { sql, startPostgres } from '../support/postgres.ts';
 import { processesOf } from '../support/processes.ts';
 import { requirePrograms } from '../support/programs.ts';
 import type { TestServer } from '../support/server.ts';
@@ -363,7 +364,7 @@ test('only a start with the new seal rotates, so losing a node’s disk loses no
   const hanging = cluster.add({ args: ['--seal', rotating], env: { NODE_OPTIONS, FROZEN_MARK } });
   await until(() => existsSync(FROZEN_MARK) && readFileSync(FROZEN_MARK).length > 0);
   const pid = Number(readFileSync(FROZEN_MARK, 'utf8'));
-  const probes = `127.0.0.1:${await unusedPort()}`;
+  const probes = await freeAddress();
   const starts = Promise.all([
     hanging,
     cluster.add({ args: ['--seal', rotating, '--admin-listen', probes] }),

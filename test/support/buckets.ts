@@ -1,10 +1,9 @@
 /** Stores for the tests of buckets: SeaweedFS, a second Lockholm, and a search of what they keep. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
-import { randomInt, randomUUID } from 'node:crypto';
+import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -12,6 +11,7 @@ import { CreateBucketCommand, GetObjectCommand, paginateListObjectsV2, S3Client 
 import { type AwsCredentials, credentialsIn, parseSection } from '../../src/platform/bucket/aws-files.ts';
 import { BucketClient } from '../../src/platform/bucket/client.ts';
 import { type BucketSettings, parseBucketUrl } from '../../src/platform/bucket/settings.ts';
+import { reservePorts } from './free-address.ts';
 import { startProcess } from './server.ts';
 
 const BUCKET = 'upstream';
@@ -66,7 +66,7 @@ export async function useStore(
   }
 }
 
-/** Where a store lives that keeps its data when it stops. The port comes from `findPorts`. */
+/** Where a store lives that keeps its data when it stops. The port comes from `reservePorts`. */
 export interface StorePlace {
   readonly folder: string;
   readonly port: number;
@@ -87,7 +87,7 @@ export async function startSeaweedFs(kept?: StorePlace): Promise<TestStore> {
   writeFileSync(file, `[default]\naws_access_key_id = ${id}\naws_secret_access_key = ${secret}\n`, {
     mode: 0o600,
   });
-  const port = kept?.port ?? (await findPorts());
+  const port = kept?.port ?? (await reservePorts());
   const ports = ['s3', 'master', 'volume', 'filer'].map((part, i) => `-${part}.port=${port + i}`);
   const args = [
     'server',
@@ -111,20 +111,6 @@ export async function startSeaweedFs(kept?: StorePlace): Promise<TestStore> {
     await exited;
     if (!kept) rmSync(folder, { recursive: true, force: true });
   });
-}
-
-/** Returns the first of four free ports. SeaweedFS also uses those 10,000 above. All are below the ephemeral range. */
-export async function findPorts(): Promise<number> {
-  const isFree = (port: number) =>
-    new Promise<boolean>((resolve) => {
-      const server = createServer().on('error', () => resolve(false));
-      server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)));
-    });
-  for (;;) {
-    const first = randomInt(12_000, 22_000);
-    const ports = [0, 1, 2, 3].flatMap((i) => [first + i, first + i + 10_000]);
-    if ((await Promise.all(ports.map(isFree))).every(Boolean)) return first;
-  }
 }
 
 /** Returns the flags of `lockholm` for a bucket: `--NAME-endpoint` and so on, without `--NAME` itself. */

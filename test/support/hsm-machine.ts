@@ -1,14 +1,16 @@
 /** `lockholm hsm-host` in its own process: the machine of a server's HSMs. */
 import { spawn } from 'node:child_process';
-import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { lockholmMain, programEnvironment } from './environment.ts';
+import { reservePorts } from './free-address.ts';
 
 export interface HsmMachine {
   /** HOST:PORT */
   readonly address: string;
   readonly keyFile: string;
+  /** The first of the ports for its HSMs. */
+  readonly hsmPort: number;
   readonly pid: number;
   /** The log and output until now. */
   output(): string;
@@ -46,6 +48,7 @@ export async function startHsmMachine(
   return {
     address,
     keyFile: join(data, 'hsm-host-key'),
+    hsmPort: await reservePorts(),
     pid: child.pid ?? 0,
     output: () => output,
     async stop() {
@@ -60,11 +63,8 @@ export async function startHsmMachine(
   };
 }
 
-/**
- * Flags of `lockholm serve` that use the HSMs there. Each caller gets eight ports, below those that the system
- * assigns.
- */
-export const withHsmsAt = ({ address, keyFile }: HsmMachine): readonly string[] => [
+/** Flags of `lockholm serve` that use the HSMs there. */
+export const withHsmsAt = ({ address, keyFile, hsmPort }: HsmMachine): readonly string[] => [
   ...['--hsm-host', address, '--hsm-host-key', keyFile],
-  ...['--hsm-port', String(20_000 + 8 * randomInt(1_500))],
+  ...['--hsm-port', String(hsmPort)],
 ];

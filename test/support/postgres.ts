@@ -2,12 +2,12 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { chownSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import pg from 'pg';
+import { reservePorts } from './free-address.ts';
 import { postgresFolder } from './programs.ts';
 
 export const POSTGRES_PASSWORD = 'secret-of-the-database';
@@ -75,14 +75,6 @@ export async function waitForDatabase(url: string, child: ChildProcess): Promise
   }
 }
 
-export async function unusedPort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address() as AddressInfo;
-  await once(server.close(), 'close');
-  return port;
-}
-
 /** Starts a server that does not sync to disk. Share it among the tests of a file, with a database for each. */
 export async function startPostgres(
   settings: Readonly<Record<string, string>> = {},
@@ -93,7 +85,7 @@ export async function startPostgres(
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   const own = (path: string) => chownSync(path, unprivileged.uid ?? -1, unprivileged.gid ?? -1);
   own(folder);
-  const port = await unusedPort();
+  const port = await reservePorts();
   const options = { ...unprivileged, cwd: folder, env: { LC_ALL: 'C' } };
   const urlOf = (database: string) => `postgres://lockholm:${password}@127.0.0.1:${port}/${database}`;
   let child: ChildProcess | undefined;

@@ -9,7 +9,8 @@ import { configSection, credentialsSection } from '../../src/operator/aws-files.
 import { lockDataFolder } from '../../src/platform/database/data-lock.ts';
 import { freeSpace } from '../../src/platform/database/disk-space.ts';
 import { readCredentials } from '../../test/clients/environment.ts';
-import { bucketFlags, findPorts, startLockholmStore, startSeaweedFs } from '../../test/support/buckets.ts';
+import { bucketFlags, startLockholmStore, startSeaweedFs } from '../../test/support/buckets.ts';
+import { reservePorts } from '../../test/support/free-address.ts';
 import { createRootKey } from '../../test/support/nodes.ts';
 import { sql, startPostgres, type TestPostgres, unprivileged } from '../../test/support/postgres.ts';
 import { findOnPath, postgresFolder } from '../../test/support/programs.ts';
@@ -98,7 +99,7 @@ async function openFolder(folder: string): Promise<Choices> {
     const choices: Choices = {
       password: randomBytes(24).toString('hex'),
       store: findOnPath('weed') === undefined ? 'Lockholm' : 'SeaweedFS',
-      storePort: await findPorts(),
+      storePort: await reservePorts(),
     };
     createSealFile(join(folder, 'seal'));
     writeFileSync(path, JSON.stringify(choices), { mode: 0o600, flush: true });
