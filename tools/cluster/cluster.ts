@@ -44,17 +44,18 @@ export async function startCluster(folder: string, listen: string, started: Asyn
   if (process.platform !== 'linux') throw new Error('Several nodes can share a port only on Linux.');
   const { password, store: kind, storePort } = await openFolder(folder);
   started.defer(await lockDataFolder(folder, 'lock'));
-  const programs = findPostgres(folder);
-  console.log(`Starting PostgreSQL from ${programs}`);
-  const place = { folder: join(folder, 'postgres'), programs, password };
-  const postgres = started.adopt(await startPostgres({ fsync: 'on' }, place), (open) => open.stop());
-
+  // The store keeps its port between runs, so it takes it before PostgreSQL looks for a free one.
   console.log(`Starting ${kind} as the object store`);
   if (kind === 'SeaweedFS' && findOnPath('weed') === undefined)
     throw new Error(`${folder} has its objects in SeaweedFS: put \`weed\` on the PATH again.`);
   const startStore = kind === 'SeaweedFS' ? startSeaweedFs : startLockholmStore;
   const store = await startStore({ folder: join(folder, 'objects'), port: storePort });
   started.defer(() => store.stop());
+
+  const programs = findPostgres(folder);
+  console.log(`Starting PostgreSQL from ${programs}`);
+  const place = { folder: join(folder, 'postgres'), programs, password };
+  const postgres = started.adopt(await startPostgres({ fsync: 'on' }, place), (open) => open.stop());
 
   console.log(`Starting ${NODES} nodes`);
   const objects = { ...store.newPrefix(), url: 's3://upstream/cluster' };
