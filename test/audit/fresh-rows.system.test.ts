@@ -6,9 +6,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { after, describe, test } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
 import * as kms from '@aws-sdk/client-kms';
+import { GetSessionTokenCommand, STSClient } from '@aws-sdk/client-sts';
 import { callOperator } from '../../src/cli/operator-client.ts';
-import { credentialsSection } from '../../src/operator/aws-files.ts';
+import { credentialsSection, type ProfileKey } from '../../src/operator/aws-files.ts';
 import { storePath } from '../../src/operator/data-files.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
 import type { CheckedRows } from '../../src/operator/operations/refused-rows.ts';
@@ -113,6 +115,16 @@ for (const open of [onSqlite, onPostgres])
     for (const AliasName of ['alias/deleted', 'alias/hidden'])
       await client().send(new kms.CreateAliasCommand({ AliasName, TargetKeyId: untouched }));
 
+    async function verifyAs(key: typeof credentials) {
+      const env = {
+        AWS_SHARED_CREDENTIALS_FILE: join(folder, 'credentials'),
+        XDG_STATE_HOME: await mkdtemp(join(folder, 'state')),
+      };
+      await writeFile(env.AWS_SHARED_CREDENTIALS_FILE, credentialsSection('tenant', key));
+      const verify = `audit verify --quiet --profile tenant --region us-east-1 --endpoint-url ${server.endpoint}`;
+      return lockholm(verify.split(' '), { env });
+    }
+
     test('a revoked access key, an old policy, a revived alias and a removed one are refused', async () => {
       await target.edit('CREATE TABLE earlier AS SELECT * FROM ROWS');
       const AccessKeyId = revoked.accessKeyId;
@@ -153,6 +165,9 @@ for (const open of [onSqlite, onPostgres])
       const { code, stderr } = await run(server, 'rows', 'check');
       assert.equal(code, 1);
       assert.match(stderr, /lockholm rows accept \w{32}/);
+      const verified = await verifyAs(credentials);
+      assert.match(verified.stderr, /refuses rows of your account/);
+      assert.equal(verified.code, 3);
     });
 
     test('deleting the snapshot does not make a start trust the rows', async () => {
@@ -184,12 +199,30 @@ for (const open of [onSqlite, onPostgres])
       await encrypt(denied, revoked);
       assert.equal((await check(server)).Count, 0);
       assert.match((await run(server, 'custody', 'report')).stdout, /were accepted/);
-      const env = { AWS_SHARED_CREDENTIALS_FILE: join(folder, 'credentials'), XDG_STATE_HOME: folder };
-      await writeFile(env.AWS_SHARED_CREDENTIALS_FILE, credentialsSection('tenant', revoked));
-      const verify = `audit verify --quiet --profile tenant --region us-east-1 --endpoint-url ${server.endpoint}`;
-      const verified = await lockholm(verify.split(' '), { env });
+      const verified = await verifyAs(revoked);
       assert.match(verified.stderr, /^WARNING: .* the operator accepted rows/);
       assert.equal(verified.code, 0);
+    });
+
+    test("the operator's check warns once of accepted rows, always lists them, and shows its progress", async () => {
+      const verify = ['audit', 'verify', '--data', server.data, '--state', join(folder, open.name)];
+      const NODE_OPTIONS =
+        '--import=data:text/javascript,Object.assign(process.stderr,{isTTY:true,columns:80})';
+      const first = await lockholm([...verify, '--quiet'], { env: { NODE_OPTIONS } });
+      const lines = first.stderr.split('\r\u001b[K');
+      assert.match(String(lines[1]), /^checking entry 0 of \d+ \(0%\)$/);
+      assert.match(String(lines.at(-1)), /^WARNING: .* were accepted/);
+      const { stdout, stderr, code } = await lockholm(verify);
+      assert.match(stdout, /rows accepted +at \S+\n(?! {3})/);
+      assert.deepEqual([stderr, code], ['', 0]);
+    });
+
+    test('after the acceptance, the revived alias can be deleted and the removed one created', async () => {
+      const ofKey = async () =>
+        (await client().send(new kms.ListAliasesCommand({ KeyId: untouched }))).Aliases;
+      while ((await ofKey())?.length === 0) await delay(100);
+      await client().send(new kms.DeleteAliasCommand({ AliasName: 'alias/deleted' }));
+      await client().send(new kms.CreateAliasCommand({ AliasName: 'alias/hidden', TargetKeyId: untouched }));
     });
 
     test("custodians can accept the removal of the server's ids, which the tree still has", async () => {
@@ -222,23 +255,45 @@ test('a node refuses the row that it knew last, once another node has replaced i
   await assert.rejects(list(), isRefused);
 });
 
-test('not prevented: a database that hides a change from the feed keeps a revoked key working on one node', async (t) => {
+test('a revoked access key and revoked sessions end on a node whose feed hides the changes', async (t) => {
   const url = await postgres.createDatabase();
   const cluster = await startNodes(url, 2);
   t.after(cluster.stop);
   const [a, b] = cluster.nodes as [TestServer, TestServer];
-  const list = (node: TestServer) => kmsClient(node, cluster.credentials).send(new kms.ListKeysCommand());
-  await list(b);
+  const list = (key: ProfileKey) => kmsClient(b, key).send(new kms.ListKeysCommand());
+  const sts = new STSClient({
+    endpoint: b.endpoint,
+    region: 'us-east-1',
+    credentials: { ...(await createRootKey(a.data)) },
+  });
+  const {
+    AccessKeyId = '',
+    SecretAccessKey = '',
+    SessionToken,
+  } = (await sts.send(new GetSessionTokenCommand({}))).Credentials ?? {};
+  const session = { accessKeyId: AccessKeyId, secretAccessKey: SecretAccessKey, sessionToken: SessionToken };
+  for (const key of [cluster.credentials, session]) await list(key);
   await sql(
     url,
-    "CREATE RULE hide AS ON INSERT TO lockholm.change WHERE NEW.tbl = 'access-key' DO INSTEAD NOTHING",
+    "CREATE RULE hide AS ON INSERT TO lockholm.change WHERE NEW.tbl IN ('access-key', 'domain', 'setting') DO INSTEAD NOTHING",
   );
+
+  // Other nodes would never learn of a revocation without this row.
+  await sql(
+    url,
+    "ALTER TABLE lockholm.stored_row ADD CONSTRAINT stop CHECK (id <> 'domain-epoch') NOT VALID",
+  );
+  await assert.rejects(callOperator(a.data, 'RevokeSessions', {}));
+  await sql(url, 'ALTER TABLE lockholm.stored_row DROP CONSTRAINT stop');
+  await callOperator(a.data, 'RevokeSessions', {});
   await callOperator(a.data, 'UpdateAccessKey', {
     AccessKeyId: cluster.credentials.accessKeyId,
     Status: 'Inactive',
   });
-  await assert.rejects(list(a));
-  await list(b);
+  for (const key of [cluster.credentials, session]) {
+    while (await list(key).catch(() => undefined)) await delay(250);
+    await assert.rejects(list(key), (error: object) => !isRefused(error));
+  }
 });
 
 test('only the first start on data of an earlier release trusts the rows, and no tenant has their entries', async (t) => {

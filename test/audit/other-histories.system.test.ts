@@ -5,7 +5,7 @@ import { cp, mkdir, mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
-import { after, test } from 'node:test';
+import { after, type TestContext, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { ListKeysCommand } from '@aws-sdk/client-kms';
 import { callOperator } from '../../src/cli/operator-client.ts';
@@ -25,6 +25,7 @@ import { readJournalFiles } from '../../src/platform/audit/journal/read-files.ts
 import { lockholmEvent } from '../../src/platform/audit/lockholm-event.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import { defineTable, untypedTable } from '../../src/platform/database/table.ts';
+import { followJournal } from '../../src/server/front/fresh-rows.ts';
 import { startSite } from '../backup/site.ts';
 import { kmsClient } from '../custodians/tenant.ts';
 import { createRootKey, startNodes, type TestNodes } from '../support/nodes.ts';
@@ -219,7 +220,8 @@ test('an access key that a restore left behind does not come back with its entry
   await assert.rejects(use(site.server(), key), MUST_ACT);
 });
 
-test('nodes commit while others anchor, and refuse the rows of an entry that names an earlier anchor', async (t) => {
+/** Returns a store with one deciding table, and how to start a node on it. */
+async function inThisProcess(t: TestContext) {
   const { store, clock, open, closing } = await emptyDatabase(t, await postgres.createDatabase());
   const table = defineTable<object>({ ...untypedTable('policy'), isDeciding: true });
   const log = { info() {}, warn() {}, error() {} };
@@ -231,6 +233,25 @@ test('nodes commit while others anchor, and refuse the rows of an entry that nam
     fresh.mode = 'serving';
     return { journal, fresh, rows: await openRows(fresh.store, authenticator, { cacheRows: 1 }) };
   };
+  return { store, clock, closing, table, parts, start };
+}
+
+test('a node that cannot read the journal stops using its cached rows', async (t) => {
+  const { closing, table, start } = await inThisProcess(t);
+  const { journal, fresh, rows } = await start();
+  await rows.commit(table.insert('cached', {}));
+  await fresh.log.catchUp();
+  const failing = t.mock.method(journal, 'catchUp', () => Promise.reject(new Error('withheld')));
+  closing.defer(followJournal(fresh, rows, () => undefined, 10));
+  assert(rows.peek(table, 'cached'));
+  while (rows.peek(table, 'cached')) await delay(10);
+  await assert.rejects(rows.get(table, 'cached'), /withheld/);
+  failing.mock.restore();
+  assert(await rows.get(table, 'cached'));
+});
+
+test('nodes commit while others anchor, and refuse the rows of an entry that names an earlier anchor', async (t) => {
+  const { store, clock, table, parts, start } = await inThisProcess(t);
   const [a, b] = [await start(), await start()];
   await Promise.all(
     [a, b, a, b].map(async ({ fresh, rows }, writer) => {

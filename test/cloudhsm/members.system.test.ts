@@ -4,6 +4,8 @@ import { renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { HsmConnection } from '../../src/hsm/client/connection.ts';
+import { findRepairs } from '../../src/operator/rebuild-indexes.ts';
+import { hsmsByAddress } from '../../src/services/cloudhsm/cluster.ts';
 import { ADMIN, HSM_PORT, waitFor, ZONES } from '../support/cloudhsm.ts';
 import { activeCluster, startCloudHsm, type TestCloudHsm } from '../support/cloudhsm-parts.ts';
 import { type CustomerCa, makeCustomerCa } from '../support/customer-ca.ts';
@@ -54,6 +56,7 @@ test('the other HSMs are healthy after one is deleted, despite concurrent status
     [State, Hsms.length, Hsms[0].State, Hsms[0].StateMessage],
     ['ACTIVE', 1, 'ACTIVE', undefined],
   );
+  assert.equal((await findRepairs(hsm.parts.rows, hsmsByAddress)).size, 0);
 });
 
 test('a host problem is cleared once its cause is gone', async () => {

@@ -122,6 +122,18 @@ test('the leader builds the tree of a journal whose beginning is gone, and reten
   assert.equal((await site.verify('--all')).code, 3);
 });
 
+test('a new leader does not wait for another interval if entries have waited that long', async (t) => {
+  const site = await setUp(t);
+  const intervalMs = 3_600_000;
+  for (const hours of [1, 2]) {
+    await site.write(1);
+    const { size } = site.node.journal;
+    const tree = site.tree({ intervalMs, clock: { now: () => Date.now() + hours * intervalMs } });
+    const stop = Leadership.sole().whileLeading(tree.lead);
+    await eventually(async () => ((await tree.newest())?.size ?? 0) >= size).finally(stop);
+  }
+});
+
 test('a tree that is put back or removed is never signed, also after a restart', async (t) => {
   const site = await setUp(t);
   const tree = site.tree();

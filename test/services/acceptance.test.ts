@@ -8,18 +8,27 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { after, before, test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { domainKeyOf } from '../../src/engine/protocol/token-header.ts';
 import { journalPath, storePath } from '../../src/operator/data-files.ts';
 import type { TokenRow } from '../../src/operator/domain-keys/token-rows.ts';
 import { tokenOf, tokenTables } from '../../src/operator/domain-keys/token-rows.ts';
 import type { DomainDescription } from '../../src/operator/operations/describe-domain.ts';
+import { indexes } from '../../src/operator/rebuild-indexes.ts';
 import { allTables } from '../../src/operator/tables.ts';
 import { principalOf } from '../../src/platform/service/definition.ts';
 import { services } from '../../src/services/index.ts';
 import { ALLOW_ALL, IAM, type Sample, SECRET } from '../auth/sample-requests.ts';
 import type { S3Options } from '../s3/s3-raw.ts';
-import { type AnyCall, anyCaller, credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
+import {
+  type AnyCall,
+  anyCaller,
+  credentialsIn,
+  element,
+  policyOf,
+  succeeded,
+} from '../support/any-service.ts';
 import { startHypervisor } from '../support/attestation.ts';
 import { lockholm } from '../support/command-line.ts';
 import { NODES_DATABASE, needsOneServer } from '../support/one-server.ts';
@@ -313,6 +322,34 @@ test(
     await callOperator(data, 'ResumeAccount', { AccountId: '000000000000' });
   },
 );
+
+test('a rebuild would give each index the entries that the calls gave it', async () => {
+  const idOf = async (type: string) => (await taggedArns(call, type))[0]?.split('/').at(-1);
+  const attachment = { VolumeId: await idOf('ec2:volume'), InstanceId: 'i-00000001', Device: 'sdf' };
+  succeeded(await call('ec2:AttachVolume', attachment));
+  const volume = await call('ec2:CreateVolume', { AvailabilityZone: 'us-east-1a', Size: 1 });
+  const snapshot = await call('ec2:CreateSnapshot', { VolumeId: element(succeeded(volume), 'volumeId') });
+  const SnapshotId = element(succeeded(snapshot), 'snapshotId');
+  succeeded(
+    await call('ec2:ModifySnapshotAttribute', {
+      SnapshotId,
+      CreateVolumePermission: { Add: [{ UserId: '111122223333' }] },
+    }),
+  );
+  succeeded(await call('iam:CreateAccountAlias', { AccountAlias: 'indexed' }));
+  const empty = [];
+  for (const { name, sources, vacant } of indexes) {
+    const derived = [];
+    for (const { table, entries } of sources)
+      for (const row of await storedRows(table.name))
+        derived.push(...entries({ ...row, version: 1, mac: '' }));
+    const stored = (await storedRows(name)).filter(({ value }) => !isDeepStrictEqual(value, vacant));
+    assert.deepEqual(new Map(derived), new Map(stored.map(({ id, value }) => [id, value])), name);
+    if (stored.length === 0) empty.push(name);
+  }
+  // These are in test/key-stores/external.test.ts and test/cloudhsm/members.system.test.ts.
+  assert.deepEqual(empty.sort(), ['external-key', 'hsm-address']);
+});
 
 test(
   'a reset empties the tables that say so, and keeps the other resources',

@@ -14,7 +14,7 @@ import { RowError } from '../../platform/database/rows-contract.ts';
 import { addProfileOptions } from '../api-profile.ts';
 import { isTenant } from '../custody/connection.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
-import { print, printFacts, printJson } from '../output.ts';
+import { print, printFacts, printJson, printNotice } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 import { percent, progressLine } from '../progress.ts';
 import { statePath } from '../user-state.ts';
@@ -122,6 +122,8 @@ async function verifyLog(
   await tree.requireBlank();
   const approvals = new (await import('./approvals.ts')).ApprovalCheck(checkpoint, log.rules);
   const progress = progressLine();
+  const accepted: string[] = [];
+  let isNewlyAccepted = false;
   const entries = await verifyEntries(
     tree,
     first,
@@ -131,6 +133,10 @@ async function verifyLog(
       if (!isOwnEvent(entry)) return;
       const { event, name } = parseEntry(entry.index, entry);
       approvals.add(event, name);
+      if (event.envelope.name !== 'AcceptRows' || event.envelope.errorCode !== undefined) return;
+      // Every account has a copy of the event.
+      if (accepted.at(-1) !== event.envelope.time) accepted.push(event.envelope.time);
+      isNewlyAccepted = entry.index >= (saved?.size ?? 0);
     },
   ).finally(progress.end);
   if (saved !== undefined)
@@ -144,6 +150,10 @@ async function verifyLog(
   if (seen !== undefined && log.record !== undefined)
     await requireExtendsSeen(await TileTree.open(headOf(log.record), first, log.readTile), seen);
   const Witnesses = checkWitnesses(checkpoint.note, witnesses);
+  if (isNewlyAccepted)
+    printNotice(
+      `WARNING: At ${accepted.at(-1)} rows that contradicted the journal were accepted. Revoked access may work again.`,
+    );
   return {
     note: signed.note,
     key: verifierKey('log', checkpoint.origin, key.publicKey),
@@ -160,6 +170,7 @@ async function verifyLog(
     Lost: entries.lost,
     Later: entries.later,
     Approvals: approvals.counts,
+    RowsAccepted: accepted,
   };
 }
 
@@ -173,6 +184,7 @@ async function printResult(result: Awaited<ReturnType<typeof verifyAsOperator>>)
     ['witnesses', ...Witnesses.map(({ Name, Cosigned }) => `${Name}, at ${Cosigned}`)],
     ['verified', `${result.Checked} entries${Times ? `, from ${Times.join(' to ')}` : ''}`],
     ['approvals', ...approvalLines(result.Approvals)],
+    ['rows accepted', ...result.RowsAccepted.map((time) => `at ${time}`)],
     [
       'not checked',
       ...counted(result.GoneBeforeTree, 'entries that were gone before the tree was built'),

@@ -230,6 +230,7 @@ export interface GetCheckpointResponse {
   readonly First: number;
   readonly Witnesses: readonly LogWitness[];
   readonly Earlier: readonly string[];
+  readonly HasRefusedRows?: boolean | undefined;
 }
 
 export interface GetCustodianRulesResponse {
@@ -764,6 +765,7 @@ const getCheckpointResponse: StructureShape = {
     First: logIndex,
     Witnesses: logWitnesses,
     Earlier: texts,
+    HasRefusedRows: flag,
   },
   required: ['Account', 'Note', 'LogKey', 'Origin', 'Size', 'Time', 'First', 'Witnesses', 'Earlier'],
 };

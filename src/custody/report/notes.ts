@@ -254,7 +254,7 @@ function databaseNotes(
           ? []
           : `Material ${id} was deleted, but is recoverable with the seal from the database’s history, ${until(deleted)}.`;
       }),
-    `${ASSUMES} whoever administers the database only reads it. Without the seal they cannot forge a row, and an older or deleted one is refused. But they can undo a revocation by putting back the rows and the journal together, or by hiding it from one node.`,
+    `${ASSUMES} whoever administers the database only reads it. Without the seal they cannot forge a row, and an older or deleted one is refused. But they can undo a revocation by putting back the rows and the journal together, for all nodes or for one.`,
   ];
 }
 

@@ -15,7 +15,7 @@ import { isConflict, retryConflicts } from '../../platform/database/conflict.ts'
 import type { Store } from '../../platform/database/contract.ts';
 import { engineAuthenticator } from '../../platform/database/engine-authenticator.ts';
 import { outboxRow } from '../../platform/database/outbox-row.ts';
-import type { RowAuthenticator, Rows } from '../../platform/database/rows-contract.ts';
+import type { FrontRows, RowAuthenticator, Rows } from '../../platform/database/rows-contract.ts';
 import { settingTable } from '../../platform/database/table.ts';
 import { commitWithEvent, type EventParts, encodeServerEvent } from '../server-event.ts';
 import { alteredState, JOURNAL_LOST, lostState, notDev, staleState, stateRefused } from './errors.ts';
@@ -117,13 +117,9 @@ export class Domain {
    * deliberate, and the state is rotated to an epoch after the journal's last.
    */
   async start(rows: Rows, restored = false): Promise<void> {
-    const { journal } = this.#parts;
-    this.#recorded = new RecordedStates(rows, journal);
+    this.#recorded = new RecordedStates(rows, this.#parts.journal);
     const recorded = await this.#recorded.read();
-    const saved = (await rows.get(epochTable, EPOCH_ROW))?.value.epoch ?? 0;
-    // Another node may have changed the state since `load`.
-    if (journal.isShared && Math.max(saved, recorded.epoch) > this.inForce.epoch) await this.refresh();
-    if (saved > this.inForce.epoch) throw staleState(this.inForce.epoch, saved);
+    await this.#requireSavedEpoch(rows, recorded.epoch);
     this.#rows = rows;
     if (recorded.epoch === 0 && !restored) await this.#recordFirst(rows);
     else await this.#compare(recorded, restored);
@@ -132,6 +128,21 @@ export class Domain {
     await this.#checkpoint();
     await this.#saveEpoch();
     this.#checkpointTimer = setInterval(() => void this.#checkpointIfDue(), CHECKPOINT_POLL_MS).unref();
+  }
+
+  /** The state is not a deciding row, so only its epoch shows a change that the feed hides. Calls fail until it is loaded. */
+  watchEpoch(rows: FrontRows): () => void {
+    return rows.watch(epochTable, async (changes) => {
+      if (changes === 'unknown' || changes.some(({ id }) => id === EPOCH_ROW))
+        await this.#requireSavedEpoch(rows);
+    });
+  }
+
+  async #requireSavedEpoch(rows: Rows, recorded = 0): Promise<void> {
+    const saved = (await rows.get(epochTable, EPOCH_ROW))?.value.epoch ?? 0;
+    // Another node may have changed the state since it was loaded.
+    if (this.#parts.journal.isShared && Math.max(saved, recorded) > this.inForce.epoch) await this.refresh();
+    if (saved > this.inForce.epoch) throw staleState(this.inForce.epoch, saved);
   }
 
   /** Waits for pending changes, then returns the current state. */
@@ -279,7 +290,8 @@ export class Domain {
     this.#recorded?.note({ epoch: next.epoch, sha256: sealedHash(next), at });
     this.#inForce = await this.#open(next);
     // A rotation of the seal is rewriting all rows. The start that follows it saves the epoch.
-    if (reason !== 'seal-rotated' && reason !== 'row-key-retired') await this.#saveEpoch();
+    if (reason !== 'seal-rotated' && reason !== 'row-key-retired')
+      await this.#saveEpoch(reason === 'sessions-revoked' && journal.isShared);
     return this.#inForce;
   }
 
@@ -344,14 +356,17 @@ export class Domain {
     if (this.#recorded?.behind === true) await this.#recorded.save();
   }
 
-  /** Never rejects, because the state has changed already. The next start retries. */
-  async #saveEpoch(): Promise<void> {
+  /** The state has changed already, and the next start retries. So this rejects only if other nodes depend on the row. */
+  async #saveEpoch(isRequired = false): Promise<void> {
     const [rows, { epoch }] = [this.#rows, this.inForce];
     await retryConflicts(async () => {
       const before = await rows?.get(epochTable, EPOCH_ROW);
       if (epoch > (before?.value.epoch ?? 1))
         await rows?.commit(epochTable.upsert(EPOCH_ROW, before, { epoch }));
-    }).catch((error: unknown) => this.#parts.log('domain-mark-not-saved', errorOrigin(error)));
+    }).catch((error: unknown) => {
+      if (isRequired) throw error;
+      this.#parts.log('domain-mark-not-saved', errorOrigin(error));
+    });
   }
 
   async #checkpointIfDue(): Promise<void> {

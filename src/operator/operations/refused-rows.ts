@@ -2,11 +2,23 @@
 import { hash } from 'node:crypto';
 import { ServiceError } from '../../core/errors.ts';
 import type { PipelineCall } from '../../platform/api/call.ts';
-import { type FreshRows, RefusedRowError } from '../../platform/audit/fresh-rows/fresh-rows.ts';
+import {
+  type FreshRows,
+  type RefusedRow,
+  RefusedRowError,
+} from '../../platform/audit/fresh-rows/fresh-rows.ts';
+import { keyOf } from '../../platform/audit/fresh-rows/state-map.ts';
 import { treeTable } from '../../platform/audit/tree/rows.ts';
+import { accessKeyTable } from '../../platform/auth/access-keys.ts';
+import { accountTable } from '../../platform/auth/accounts.ts';
+import { nameTable } from '../../platform/auth/directory/directory.ts';
+import { iamTable } from '../../platform/auth/directory/entity.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
+import { schedule } from '../../platform/database/job-record.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
-import { settingTable } from '../../platform/database/table.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import { joinChanges, settingTable } from '../../platform/database/table.ts';
+import { recipientTable } from '../../platform/service/custodians/recipients.ts';
 import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
 import {
   count,
@@ -18,7 +30,10 @@ import {
   text,
   type ValueOf,
 } from '../../platform/service/operator/shapes.ts';
+import { services } from '../../services/index.ts';
+import { bucketsByAccount, bucketTable } from '../../services/s3/index.ts';
 import { copyEventTo } from '../custodians/gate.ts';
+import { INDEX_JOB } from '../rebuild-indexes.ts';
 import { findHead, findProof, requireHistory } from '../tree/anchor.ts';
 
 const acceptedTable = settingTable.as<{ readonly time: number }>();
@@ -109,7 +124,8 @@ export const refusedRowOperations = (freshRows: FreshRows, rows: Rows): readonly
       );
       const record = async () =>
         acceptedTable.upsert(ACCEPTED_ROW, await rows.get(acceptedTable, ACCEPTED_ROW), { time: call.time });
-      await call.commit(isRecordRefused ? {} : await record());
+      const rebuild = schedule({ id: 'all', kind: INDEX_JOB, due: call.time, payload: {} });
+      await call.commit(joinChanges(rebuild, isRecordRefused ? {} : await record()));
       await freshRows.accept(refused);
       if (isRecordRefused) await retryConflicts(async () => rows.commit(await record()));
       if (isIncomplete) freshRows.log.isIncomplete = false;
@@ -131,6 +147,33 @@ export function requireAllowedWhileHeld({ caller, bound: { operation } }: Pipeli
   if (caller.type === 'Operator' && (operation.readOnly || ALLOWED_WHILE_HELD.includes(operation.name)))
     return;
   throw new RefusedRowError('the server is held by refused rows: run lockholm rows check');
+}
+
+/** Orders name accounts too, but their notice may be delayed. So tenants learn of these tables only. */
+const TENANT_TABLES = new Set(
+  [
+    accountTable,
+    accessKeyTable,
+    iamTable,
+    nameTable,
+    recipientTable,
+    ...services.flatMap(({ tables }) => tables),
+  ].map(({ name }) => name),
+);
+
+/** Whether this node has found rows of an account that contradict the journal. */
+export async function hasRefusedRows(freshRows: FreshRows, rows: Rows, account: string): Promise<boolean> {
+  const refused = [...freshRows.refused.values()].filter(({ table }) => TENANT_TABLES.has(table));
+  const isOwn = ({ table, id, owner }: RefusedRow) =>
+    (owner ?? (table === bucketTable.name ? '' : id.split('/', 1)[0])) === account;
+  if (refused.length === 0 || refused.some(isOwn)) return refused.length > 0;
+  // Only an index shows whose a removed bucket or IAM entity was.
+  const isRefused = (table: string, id: string) => freshRows.refused.has(keyOf({ table, id }));
+  for await (const { id } of scanAll(rows, bucketsByAccount, `${account}/`))
+    if (isRefused(bucketTable.name, id.slice(account.length + 1))) return true;
+  for await (const { value } of scanAll(rows, nameTable, `${account}/`))
+    if (isRefused(iamTable.name, value.id ?? '')) return true;
+  return false;
 }
 
 /** Returns warnings for custody reports. Tenants read them too, so they name no row. */

@@ -5,6 +5,7 @@ import { assertDefined } from '../../core/ids.ts';
 import { TaskQueue } from '../../core/task-queue.ts';
 import type { StatementPurpose } from '../../core/tlog/checkpoint.ts';
 import type { TileTree } from '../../core/tlog/tiles.ts';
+import { entryTime } from '../../platform/audit/entry.ts';
 import { repeat } from '../../platform/audit/postgres/leader-work.ts';
 import {
   type LogTree,
@@ -131,8 +132,7 @@ export class ServerTree implements LogTree {
     const { journal, report } = this.#parts;
     let due = performance.now() + this.#intervalMs;
     const rounds = repeat({ tickMs: this.#intervalMs / TICKS, report }, signal, async (tick) => {
-      // Witnesses are asked at once, because only they can reveal that the whole data folder was put back.
-      if (tick === 0 && (await this.status()).checkpoint?.witnesses.length) due = 0;
+      if (tick === 0) due = await this.#findFirstDue(due);
       if (performance.now() >= due) {
         due = performance.now() + this.#intervalMs;
         await this.#publish(true, [], signal);
@@ -150,6 +150,18 @@ export class ServerTree implements LogTree {
   async close(): Promise<void> {
     this.#stopping.abort(new StoreError('unavailable', 'the server is stopping'));
     await this.#queue.idle();
+  }
+
+  /** A term may be shorter than the interval, so that begins at the first entry without a checkpoint. */
+  async #findFirstDue(latest: number): Promise<number> {
+    const { journal, clock } = this.#parts;
+    const { checkpoint } = await this.status();
+    // Witnesses are asked at once, because only they can reveal that the whole data folder was put back.
+    if (checkpoint?.witnesses.length) return 0;
+    await journal.catchUp();
+    for await (const entry of journal.read(checkpoint?.size ?? 0))
+      return latest - Math.max(0, clock.now() - entryTime(entry));
+    return latest;
   }
 
   #findDoubt({ origin, size }: PublishedCheckpoint, problem: string | undefined): string | undefined {

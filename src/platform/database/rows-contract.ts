@@ -65,7 +65,8 @@ export interface ChangeFeed {
   /**
    * Calls `listener` when the feed names rows of a table, this node's own commits included. The row cache is up to date
    * by then. Calls wait for the listener, so it MUST be quick and MUST NOT wait for the feed. If it rejects, those calls
-   * fail and the entries are delivered again. Returns a function that removes the listener.
+   * fail and the entries are delivered again. A change of a deciding row comes a second time from the journal, with
+   * position 0. Returns a function that removes the listener.
    */
   watch(
     table: { readonly name: TableName },
@@ -80,6 +81,9 @@ export interface FrontRows extends Rows, ChangeFeed {
    * the cache is correct. Concurrent callers share a read that begins after their calls.
    */
   refresh(): Promise<string>;
+  /** Evicts rows whose changes the feed may have hidden. The next `refresh` calls their listeners. */
+  invalidate(changes: TableChanges): void;
+  clearCache(): void;
 }
 
 /** Thrown for a stored row that is not authentic or has malformed content. */

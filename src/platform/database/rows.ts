@@ -15,7 +15,14 @@ import { FeedListeners } from './feed-listeners.ts';
 import { outboxRow } from './outbox-row.ts';
 import { decodeRow, encodeContent, macText, notAuthentic, sizedRow } from './row-content.ts';
 import { type CacheLimits, RowTable } from './row-table.ts';
-import type { FrontRows, ReadRow, RowAuthenticator, RowsChange, Stored } from './rows-contract.ts';
+import type {
+  FrontRows,
+  ReadRow,
+  RowAuthenticator,
+  RowsChange,
+  Stored,
+  TableChanges,
+} from './rows-contract.ts';
 import type { Table } from './table.ts';
 
 export interface RowsOptions {
@@ -48,6 +55,8 @@ class AuthenticatedRows implements FrontRows {
   readonly #limits: CacheLimits;
   readonly #listeners = new FeedListeners();
   readonly watch = this.#listeners.watch;
+  /** The arguments of `invalidate` that the listeners have yet to get. */
+  readonly #undelivered: TableChanges[] = [];
   #position: string;
   readonly #refresh = coalesceRuns(() => this.#readFeed());
 
@@ -148,7 +157,19 @@ class AuthenticatedRows implements FrontRows {
     return this.#position;
   }
 
+  invalidate(changes: TableChanges): void {
+    if (changes === 'unknown') this.clearCache();
+    else for (const { table, id } of changes) this.#tables.get(table)?.forget(id);
+    this.#undelivered.push(changes);
+  }
+
+  clearCache(): void {
+    for (const table of this.#tables.values()) table.forgetAll();
+  }
+
   async #readFeed(): Promise<string> {
+    for (let left = this.#undelivered.length; left > 0; left--, this.#undelivered.shift())
+      await this.#listeners.notify(this.#undelivered[0] ?? []);
     const reached = await this.#store.position();
     if (reached === this.#position) return reached;
     try {
@@ -163,7 +184,7 @@ class AuthenticatedRows implements FrontRows {
       }
     } catch (error) {
       if (!(error instanceof StoreError && error.code === 'pruned')) throw error;
-      for (const table of this.#tables.values()) table.forgetAll();
+      this.clearCache();
       await this.#listeners.notify('unknown');
     }
     // Commits without rows have no entry in the feed.

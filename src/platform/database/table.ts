@@ -28,11 +28,29 @@ export interface Table<Row> extends TableDefinition<Row> {
   expectEmpty(range: IdRange): RowsChange;
 }
 
-/** A table whose entries are never updated. Each is inserted and deleted with a change of the row that it points to. */
-export interface Index<Row> extends Table<Row> {
-  /** Adds the deletion of entries to `owner`, the change of that row. The entries therefore need not be read. */
+/** A table whose entries are written with a change of the row that they point to. */
+export interface Index<Row> extends Table<Row>, IndexDefinition<Row> {
+  /** Adds the deletion of entries to `owner`, the change of that row. They need not be read, and MUST never be updated. */
   deleteWith(owner: RowsChange, ...ids: readonly string[]): RowsChange;
 }
+
+interface IndexDefinition<Row> extends TableDefinition<Row> {
+  /** After rows were accepted, the index is rebuilt from these. An entry that none of them yields is removed. */
+  readonly sources: readonly IndexSource<Row>[];
+  /** If this is set, a removed entry keeps its row, with this value. */
+  readonly vacant?: Row;
+}
+
+interface IndexSource<Row> {
+  readonly table: Table<object>;
+  entries(owner: Stored<object>): readonly (readonly [id: string, value: Row])[];
+}
+
+/** Says which entries of an index a row of `table` has. */
+export const indexSource = <Owner extends object, Row>(
+  table: Table<Owner>,
+  entries: (owner: Stored<Owner>) => readonly (readonly [id: string, value: Row])[],
+): IndexSource<Row> => ({ table, entries });
 
 /** The kinds of secret that a row can have, always encrypted. */
 export type RowSecret = TokenKind | 'domain-state' | 'bucket-key' | 'data-key';
@@ -98,7 +116,8 @@ export function defineTable<Row extends object>(definition: TableDefinition<Row>
 }
 
 /** Defines an index. Put the definition beside the table that it points to. */
-export const defineIndex = <Row extends object>(definition: TableDefinition<Row>): Index<Row> => ({
+export const defineIndex = <Row extends object>(definition: IndexDefinition<Row>): Index<Row> => ({
+  ...definition,
   ...defineTable<Row>(definition),
   deleteWith: (owner, ...ids) =>
     joinChanges(owner, { delete: ids.map((id) => ({ table: definition.name, id, read: 'index-entry' })) }),

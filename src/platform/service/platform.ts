@@ -42,6 +42,8 @@ export interface SharedPlatform {
     readonly journal: Pick<ServerJournal, 'read' | 'first'> & AccountLog;
   };
   readonly tree: LogTree;
+  /** Whether this node refuses rows of an account, because they contradict the journal. */
+  readonly hasRefusedRows: (account: string) => Promise<boolean>;
   /** A reload of the settings replaces `current`. */
   readonly live: { readonly current: ServiceSettings };
   /** Closes what it was given, in reverse order, when the server stops or fails to start. */

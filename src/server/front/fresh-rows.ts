@@ -10,7 +10,7 @@ import type { FreshRows } from '../../platform/audit/fresh-rows/fresh-rows.ts';
 import { repeat } from '../../platform/audit/postgres/leader-work.ts';
 import { accountTable } from '../../platform/auth/accounts.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
-import type { Rows } from '../../platform/database/rows-contract.ts';
+import type { FrontRows, Rows } from '../../platform/database/rows-contract.ts';
 import { settingTable } from '../../platform/database/table.ts';
 import { actionTable } from '../../platform/service/custodians/actions.ts';
 import { rulesTable } from '../../platform/service/custodians/rules.ts';
@@ -55,6 +55,32 @@ export async function checkRowsAtStart(
   if (isRestored) await freshRows.trust(freshRows.tables.filter(({ backup }) => backup === 'never'));
   await requireHistory(freshRows, rows);
   await freshRows.compare(NEEDED_TO_ACCEPT);
+}
+
+/**
+ * Keeps a node from using a cached row whose change the feed hides: each read of the journal evicts the rows that it
+ * names. If three ticks pass without one, no deciding row is used until the journal has been read. Returns how to stop.
+ */
+export function followJournal(
+  { log, tables }: FreshRows,
+  rows: FrontRows,
+  report: (error: Error) => void,
+  tickMs = COMPARE_TICK_MS,
+): () => Promise<void> {
+  log.onChange = (changes) => rows.invalidate(changes);
+  const overdue = setInterval(() => {
+    for (const { name } of tables) log.markBehind(name);
+    rows.clearCache();
+  }, 3 * tickMs).unref();
+  const stopping = new AbortController();
+  const following = repeat({ tickMs, report }, stopping.signal, async () => {
+    await log.catchUp();
+    overdue.refresh();
+  });
+  return () => {
+    stopping.abort();
+    return following.then(() => clearInterval(overdue));
+  };
 }
 
 /** Compares all rows in the background, now and daily. The leader also stores snapshots. */

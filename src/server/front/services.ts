@@ -8,10 +8,11 @@ import { erasureFailedPath, journalPath } from '../../operator/data-files.ts';
 import { ROTATION_JOB, rotationJob } from '../../operator/domain-keys/rotation.ts';
 import { startRotationSchedule } from '../../operator/domain-keys/rotation-schedule.ts';
 import { identityRow } from '../../operator/identity.ts';
-import { requireAllowedWhileHeld } from '../../operator/operations/refused-rows.ts';
+import { hasRefusedRows, requireAllowedWhileHeld } from '../../operator/operations/refused-rows.ts';
 import { archivesInDatabase, archivesInFolder } from '../../operator/orders/archive-store.ts';
 import { orderJobs } from '../../operator/orders/index.ts';
 import type { OrderParts } from '../../operator/orders/parts.ts';
+import { INDEX_JOB, indexJob } from '../../operator/rebuild-indexes.ts';
 import { findProof } from '../../operator/tree/anchor.ts';
 import { addressMatcher, clientOf } from '../../platform/api/http/trusted-proxies.ts';
 import { JournalBudget } from '../../platform/api/journal-budget.ts';
@@ -126,6 +127,7 @@ export async function startServices(
     authorizer,
     audit,
     tree,
+    hasRefusedRows: (account) => hasRefusedRows(freshRows, rows, account),
     live,
     closing,
     erase,
@@ -200,6 +202,7 @@ export async function startServices(
   };
   const handlers: Record<string, JobHandler> = {
     ...orderJobs(orders),
+    [INDEX_JOB]: indexJob(rows),
     [ROTATION_JOB]: rotationJob({ domain, rows, engine, erase }),
   };
   for (const { definition, started } of host.running)

@@ -13,7 +13,7 @@ import { openRows } from '../../platform/database/rows.ts';
 import { openCustodians } from './custodians.ts';
 import type { EnginePairs } from './engines.ts';
 import { connectEngines } from './engines.ts';
-import { checkRowsAtStart } from './fresh-rows.ts';
+import { checkRowsAtStart, followJournal } from './fresh-rows.ts';
 import { SharedSettings } from './shared-settings.ts';
 import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
 
@@ -53,6 +53,12 @@ export async function unseal(
   if (restore === undefined) logRecovery(recovery, log);
   if (!domain.inForce.hasRowLog) freshRows.mode = 'trusting';
   await freshRows.open(authenticator, restore !== undefined);
+  if (postgres !== undefined) {
+    const report = (error: Error) =>
+      log.warn('the states of rows could not be read from the journal', { error });
+    closing.defer(followJournal(freshRows, rows, report));
+    domain.watchEpoch(rows);
+  }
   const declarations = closing.adopt(await audit.openDeclarations(rows), (open) => open.close());
   await domain.start(rows, restore !== undefined);
   await checkRowsAtStart(opening, freshRows, domain, rows, restore !== undefined);

@@ -11,7 +11,7 @@ import type { Tampering } from '../../hsm/protocol/tampering.ts';
 import type { Mode } from '../../hsm/protocol/values.ts';
 import type { Location } from '../../hsm-host/hosts.ts';
 import type { RowsChange, Stored } from '../../platform/database/rows-contract.ts';
-import { defineIndex, defineTable } from '../../platform/database/table.ts';
+import { defineIndex, defineTable, indexSource } from '../../platform/database/table.ts';
 import type { SecretsHistory } from './saved-secrets.ts';
 
 /** The stored states. DEGRADED is not stored, but derived from the HSMs. */
@@ -131,6 +131,9 @@ export type StoredCluster = Stored<ClusterRecord>;
 /** Addresses that HSMs listen on. */
 export const hsmsByAddress = defineIndex<{ readonly hsmId: string }>({
   name: 'hsm-address',
+  sources: [
+    indexSource(clusterTable, ({ value }) => value.hsms.map(({ id, address }) => [address, { hsmId: id }])),
+  ],
   sinceSchema: 1,
   secret: 'none',
   backup: 'sync',

@@ -4,7 +4,7 @@
  */
 
 import { messageOf, ServiceError } from '../../core/errors.ts';
-import { type AccountRegion, assertDefined } from '../../core/ids.ts';
+import { assertDefined } from '../../core/ids.ts';
 import { deriveBlocks } from '../../core/kdf.ts';
 import { takeRandom } from '../../core/random-pool.ts';
 import { coalesceRuns } from '../../platform/database/coalesce-runs.ts';
@@ -18,18 +18,21 @@ import type { Platform } from '../../platform/service/platform.ts';
 import { VolumeError } from '../../volume-host/errors.ts';
 import { type Named, scheduleFor, sourceImageOf } from './cleanup.ts';
 import { openKey, retireGrants } from './keys.ts';
-import { arnOf, findVolume, rowId } from './resources.ts';
-import { type Attachment, deviceTable, GIB, slotTable, type VolumeRecord, volumeTable } from './tables.ts';
+import { arnOf, findVolume } from './resources.ts';
+import {
+  type Attachment,
+  deviceRowId,
+  deviceTable,
+  GIB,
+  slotTable,
+  type VolumeRecord,
+  volumeTable,
+} from './tables.ts';
 
 export const SALT_SIZE = 32;
 /** At 16 connections each, one account can take a quarter of those that the volume host accepts. */
 const MAX_ATTACHMENTS = 128;
 const RETRY_MS = { first: 1000, max: 60_000 } as const;
-
-export const deviceRowId = (
-  scope: AccountRegion,
-  { instanceId, device }: Pick<Attachment, 'instanceId' | 'device'>,
-) => rowId(scope, `${instanceId}/${device}`);
 
 export class Attachments {
   readonly #platform: Platform;

@@ -1,7 +1,7 @@
 /** The rows of volumes and snapshots. Each names the image of the same id on the volume host. */
 
-import type { AccountRegion } from '../../core/ids.ts';
-import { defineIndex, defineTable } from '../../platform/database/table.ts';
+import { type AccountRegion, accountRegionPrefix } from '../../core/ids.ts';
+import { defineIndex, defineTable, indexSource } from '../../platform/database/table.ts';
 
 export const GIB = 2 ** 30;
 
@@ -120,15 +120,38 @@ export const snapshotTable = defineTable<SnapshotRecord>({ ...image, name: 'snap
 export const shareTable = defineIndex<{ readonly owner: AccountRegion['account'] }>({
   ...common,
   name: 'snapshot-share',
+  sources: [
+    indexSource(snapshotTable, ({ value: { account: owner, region, id, sharedWith } }) =>
+      sharedWith.map((account) => [`${account}/${region}/${id}`, { owner }]),
+    ),
+  ],
 });
 
 /** The devices that are in use. Ids are `<account>/<region>/<instance id>/<device>`. */
-export const deviceTable = defineTable<{ readonly volumeId: string }>({ ...common, name: 'volume-device' });
+export const deviceTable = defineIndex<{ readonly volumeId: string }>({
+  ...common,
+  name: 'volume-device',
+  sources: [
+    indexSource(volumeTable, ({ value }) =>
+      value.attachment ? [[deviceRowId(value, value.attachment), { volumeId: value.id }]] : [],
+    ),
+  ],
+});
+
+export const deviceRowId = (
+  scope: AccountRegion,
+  { instanceId, device }: Pick<Attachment, 'instanceId' | 'device'>,
+) => `${accountRegionPrefix(scope)}${instanceId}/${device}`;
 
 /** The places that attachments take within their account's limit. Ids are `<account>/<number>`. */
-export const slotTable = defineTable<{ readonly volumeId: string }>({
+export const slotTable = defineIndex<{ readonly volumeId: string }>({
   ...common,
   name: 'attachment-slot',
+  sources: [
+    indexSource(volumeTable, ({ value: { id, attachment } }) =>
+      attachment?.slot ? [[attachment.slot, { volumeId: id }]] : [],
+    ),
+  ],
   sinceSchema: 8,
 });
 

@@ -8,7 +8,7 @@ import { accountRegionPrefix } from '../../core/ids.ts';
 import type { MaybePromise } from '../../core/maybe-promise.ts';
 import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
-import { defineIndex, defineTable, joinChanges } from '../../platform/database/table.ts';
+import { defineIndex, defineTable, indexSource, joinChanges } from '../../platform/database/table.ts';
 
 export interface AliasRecord {
   readonly name: AliasName;
@@ -41,6 +41,11 @@ type NamedAlias = Pick<AliasRecord, 'name'>;
 /** Aliases by key: `<account>/<region>/<key id>/<alias name>`. */
 export const aliasesByKey = defineIndex<NamedAlias>({
   name: 'alias-by-key',
+  sources: [
+    indexSource(aliasTable, ({ id, value: { name, target } }) => [
+      [`${id.slice(0, -name.length)}${target}/${name}`, { name }],
+    ]),
+  ],
   sinceSchema: 1,
   secret: 'none',
   backup: 'sync',

@@ -4,8 +4,8 @@ import { type AccountRegion, accountRegionPrefix, PARTITION } from '../../core/i
 import type { ConnectionErrorCodeType } from '../../core/shapes/kms.ts';
 import type { Binding } from '../../engine/protocol/binding.ts';
 import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
-import { defineTable } from '../../platform/database/table.ts';
-import type { KeyRecord } from './key.ts';
+import { defineIndex, defineTable, indexSource } from '../../platform/database/table.ts';
+import { type KeyRecord, keyTable } from './key.ts';
 
 export interface ExternalStoreRecord extends AccountRegion {
   readonly id: string;
@@ -54,8 +54,13 @@ export const externalStoreTable = defineTable<ExternalStoreRecord>({
 });
 
 /** The external keys in use, each by one KMS key: `<account>/<region>/<store id>/<external key id>`. */
-export const externalKeyTable = defineTable<{ readonly keyId: string }>({
+export const externalKeyTable = defineIndex<{ readonly keyId: string }>({
   name: 'external-key',
+  sources: [
+    indexSource(keyTable, ({ value: { account, region, id: keyId, inExternalStore: place } }) =>
+      place ? [[externalKeyRowId({ account, region, id: place.id }, place.xksKeyId), { keyId }]] : [],
+    ),
+  ],
   sinceSchema: 8,
   secret: 'none',
   backup: 'sync',

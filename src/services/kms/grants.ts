@@ -11,7 +11,7 @@ import type { MaybePromise } from '../../core/maybe-promise.ts';
 import type { GrantConstraints, GrantOperation } from '../../core/shapes/kms.ts';
 import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
-import { defineIndex, defineTable, joinChanges } from '../../platform/database/table.ts';
+import { defineIndex, defineTable, indexSource, joinChanges } from '../../platform/database/table.ts';
 import { putKey } from './change.ts';
 import { limitExceeded } from './errors.ts';
 import { arnOf, type KeyRecord } from './key.ts';
@@ -85,6 +85,11 @@ const granteeRowId = (key: KeyRecord, grantee: string): string => keyPrefix(key,
 /** Grants by retiring principal: `<region>/<principal>/<account>/<key id>/<grant id>`. */
 export const grantsByRetirer = defineIndex<Record<string, never>>({
   name: 'grant-by-retirer',
+  sources: [
+    indexSource(grantTable, ({ value }) =>
+      value.retirer === undefined || value.revoked ? [] : [[retirerRowId(value, value.retirer), {}]],
+    ),
+  ],
   sinceSchema: 4,
   secret: 'none',
   backup: 'sync',

@@ -36,7 +36,18 @@ export const lockholmService = defineService({
   name: 'lockholm',
   actionPrefix: 'lockholm',
   model,
-  start: async ({ rows, engine, use, clock, sessionKeys, live, peers, audit, tree }: Platform) => ({
+  start: async ({
+    rows,
+    engine,
+    use,
+    clock,
+    sessionKeys,
+    live,
+    peers,
+    audit,
+    tree,
+    hasRefusedRows,
+  }: Platform) => ({
     consoleSessions: new ConsoleSessions({
       rows,
       engine,
@@ -48,6 +59,7 @@ export const lockholmService = defineService({
     rows,
     journal: audit.journal,
     tree,
+    hasRefusedRows,
     questions: new Questions(),
     ec2: await use(ec2Service),
     search: await use(cloudTrailService),

@@ -15,6 +15,7 @@ interface Parts {
   readonly search: LogSearch;
   readonly journal: Platform['audit']['journal'];
   readonly tree: Platform['tree'];
+  readonly hasRefusedRows: Platform['hasRefusedRows'];
 }
 
 export const operation = operationsOf<typeof model, Parts>();

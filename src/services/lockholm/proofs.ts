@@ -15,7 +15,7 @@ const reading = { on: noResource, accepts: 'all', readOnly: true } as const;
 export const getCheckpoint = operation('GetCheckpoint', {
   ...reading,
   audit: ['Nonce', 'Fresh'],
-  async run({ Fresh }, { account }, _, { tree, journal }) {
+  async run({ Fresh }, { account }, _, { tree, journal, hasRefusedRows }) {
     const checkpoint = await (Fresh ? publishLater(tree) : tree.confirmed()).catch(refuseDamaged);
     await journal.catchUp();
     return {
@@ -34,6 +34,7 @@ export const getCheckpoint = operation('GetCheckpoint', {
         Disagrees: witness.disagrees === true,
       })),
       Earlier: checkpoint.earlier,
+      ...(Fresh && (await hasRefusedRows(account)) && { HasRefusedRows: true }),
     };
   },
 });

@@ -28,6 +28,8 @@ export interface Verified extends Readonly<Tally>, Readonly<ApprovalCheck['count
   /** Whether the account has older entries that no check covered. */
   readonly hasGap: boolean;
   readonly acceptedLoss: string | undefined;
+  /** The server's own statement, which no proof covers. */
+  readonly hasRefusedRows: boolean;
   readonly saved: Saved;
 }
 
@@ -63,6 +65,7 @@ export async function checkLog(evidence: Evidence, expected: Expected): Promise<
     ...approvals.counts,
     hasGap: chain.hasGap,
     acceptedLoss: loss,
+    hasRefusedRows: head.HasRefusedRows === true,
     saved: {
       v: 1,
       account: head.Account,

@@ -21,6 +21,7 @@ export const schemas = {
     First: index,
     Earlier: Type.Array(Type.String()),
     Rules: Type.Optional(text(64 * 1024)),
+    HasRefusedRows: Type.Optional(Type.Boolean()),
     OldSize: Type.Optional(index),
     Consistency: proof,
   }),

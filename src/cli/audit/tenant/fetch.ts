@@ -41,9 +41,15 @@ async function fetchHead(client: Client, saved: Saved | undefined, onlyNew: bool
   const Nonce = randomUUID();
   await call(client, 'GetCheckpoint', { Nonce });
   const { Rules } = await call(client, 'GetCustodianRules', {});
-  const { Account, Note, LogKey, First, Earlier } = await call(client, 'GetCheckpoint', { Fresh: true });
+  const { Account, Note, LogKey, First, Earlier, HasRefusedRows } = await call(client, 'GetCheckpoint', {
+    Fresh: true,
+  });
   const given = { Format: EVIDENCE_FORMAT, Account, Nonce, Note, LogKey, First, Earlier, Consistency: [] };
-  const head = parseRecord(schemas.head, { ...given, ...(Rules && { Rules }) }, 'the server’s checkpoint');
+  const head = parseRecord(
+    schemas.head,
+    { ...given, ...(Rules && { Rules }), ...(HasRefusedRows && { HasRefusedRows }) },
+    'the server’s checkpoint',
+  );
   const { origin, size } = parseCheckpoint(parseNote(Note).text);
   const old = saved && parseCheckpoint(parseNote(saved.note).text);
   if (saved === undefined || old === undefined || old.size > size) return { head, size };

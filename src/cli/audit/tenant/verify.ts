@@ -5,10 +5,12 @@ import { printableJson } from '../../../core/printable.ts';
 import { recordOf } from '../../../platform/audit/cloudtrail.ts';
 import { ApiClient } from '../../api-client.ts';
 import type { ProfileOptions } from '../../api-profile.ts';
+import { Failure } from '../../failure.ts';
 import { print, printFacts, printJson, printNotice } from '../../output.ts';
 import { percent, progressLine } from '../../progress.ts';
 import { writeState } from '../../user-state.ts';
 import { approvalLines } from '../approvals.ts';
+import { EXIT_LOG_WRONG } from '../saved-checkpoint.ts';
 import { failCheck, parseTrust, type TrustOptions, UNPINNED } from '../trust.ts';
 import { checkLog, type Expected, type Verified } from './check.ts';
 import { readEvidence } from './evidence.ts';
@@ -30,9 +32,11 @@ const LIMITS = [
 ];
 
 const WHAT_NOW = 'See "If the check fails" in docs/use/verify.md';
+const ROWS_REFUSED =
+  'Your log is complete, but the server refuses rows of your account: they were put back or removed from outside.';
 const OLDER_EXPORT = 'If the export is older than the last check, verify it without --state';
 
-/** Verifies the server of the profile, or the export in `file`. The state is saved only after a success. */
+/** Verifies the server of the profile, or the export in `file`. The state is saved only if the log is right. */
 export async function verifyAsTenant(file: string | undefined, options: TenantVerifyOptions): Promise<void> {
   const trust = parseTrust(options);
   const { path, saved, evidence } = await openSource(file, options);
@@ -52,6 +56,7 @@ export async function verifyAsTenant(file: string | undefined, options: TenantVe
     .catch((error: unknown) => failCheck(error, advice));
   if (path !== undefined) await writeState(path, verified.saved);
   warn(verified);
+  if (verified.hasRefusedRows) throw new Failure(`${ROWS_REFUSED}\n${WHAT_NOW}.`, EXIT_LOG_WRONG);
   if (options.quiet || options.events) return;
   if (options.json) return printJson({ ...verified, witnesses: trust.witnesses.map(({ name }) => name) });
   show(verified, expected, path);

@@ -12,6 +12,7 @@ import {
   StoreError,
   type TableName,
 } from '../../database/contract.ts';
+import { decodeRow } from '../../database/row-content.ts';
 import { type RowAuthenticator, RowError } from '../../database/rows-contract.ts';
 import type { Table } from '../../database/table.ts';
 import { withCommit } from '../../database/with-commit.ts';
@@ -25,6 +26,8 @@ export interface RefusedRow extends RowRef {
   /** `old`: the journal has another state. `missing`: the row was removed. `revived`: it should not exist. */
   readonly kind: 'old' | 'missing' | 'revived';
   readonly found: Pick<Row, 'version'> & { readonly state: string };
+  /** The `account` in the row that was found, if it has one. */
+  readonly owner: string | undefined;
 }
 
 /** Thrown for a row that is authentic or absent, but not in the state that the journal gives it. */
@@ -280,7 +283,8 @@ export class FreshRows {
       .map((key): RefusedRow => {
         const row = found.get(key);
         const kind = row === undefined ? 'missing' : log.states.get(key) === ABSENT ? 'revived' : 'old';
-        return { ...refOf(key), kind, found: { version: row?.version ?? 0, state: stateOf(row) } };
+        const owner = row && decodeRow<{ account?: string }>(row).value.account;
+        return { ...refOf(key), kind, owner, found: { version: row?.version ?? 0, state: stateOf(row) } };
       });
     return { rows, differing };
   }

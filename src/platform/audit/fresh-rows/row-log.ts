@@ -13,7 +13,7 @@ import { coalesceRuns } from '../../database/coalesce-runs.ts';
 import { ignoreConflict, isConflict, retryConflicts } from '../../database/conflict.ts';
 import type { CommitResult, Row, RowRef, Store, StoreChange, TableName } from '../../database/contract.ts';
 import { outboxRow } from '../../database/outbox-row.ts';
-import type { RowAuthenticator } from '../../database/rows-contract.ts';
+import type { RowAuthenticator, TableChanges } from '../../database/rows-contract.ts';
 import type { EncodedEvent, EventFacts, ServerJournal } from '../contract.ts';
 import { type EventAccount, lockholmEvent } from '../lockholm-event.ts';
 import {
@@ -27,7 +27,7 @@ import {
   splitChange,
 } from './entries.ts';
 import { Snapshots, snapshotTable } from './snapshot.ts';
-import { DISPUTED, keyOf, StateMap, stateOf } from './state-map.ts';
+import { ABSENT, DISPUTED, keyOf, StateMap, stateOf } from './state-map.ts';
 
 export interface RowLogParts {
   readonly store: Store;
@@ -62,6 +62,13 @@ const anchorIn = (fence: Row | undefined) => fence && Buffer.from(fence.content)
 
 const entryKey = ([table, id]: RowEntry): string => keyOf({ table, id });
 
+const asFeedEntry = ([table, id, state]: RowEntry) => ({
+  table,
+  id,
+  position: '0',
+  version: state === ABSENT ? 0 : 1,
+});
+
 export class RowLog {
   states = new StateMap();
   /** Whether an entry after the snapshot is forged, erased or expired, or the tree is of another history. */
@@ -71,6 +78,8 @@ export class RowLog {
   /** For the last anchors and the one in the tree's head, a hash of its id and of the states at that point. */
   proofs: readonly string[] = [];
   readonly reads = new Set<EarlierStates>();
+  /** Called with the changes that were read from the journal, once `states` has them. */
+  onChange: ((changes: TableChanges) => void) | undefined;
   readonly #parts: RowLogParts;
   readonly #authenticator: RowAuthenticator;
   readonly #snapshots: Snapshots;
@@ -102,6 +111,7 @@ export class RowLog {
     const { index = 0, sequence = 0, pages = [], digest, anchor, proofs = [] } = snapshot ?? {};
     await journal.catchUp();
     [this.states, this.#anchor, this.proofs] = [new StateMap(pages, digest), anchor, proofs];
+    this.onChange?.('unknown');
     this.isIncomplete = index < journal.first;
     [this.savedIndex, this.#index, this.#sequence] = [index, Math.min(index, journal.size), sequence];
     await this.#readJournal(isRestored);
@@ -303,6 +313,7 @@ export class RowLog {
     // The outbox may append an entry late, and an attacker can put an old one back into it.
     for (const change of changes.sort((a, b) => a.sequence - b.sequence)) this.#apply(change);
     [this.#index, this.#sequence] = [Math.max(next, size), highest];
+    if (changes.length > 0) this.onChange?.(changes.flatMap(({ rows }) => rows.map(asFeedEntry)));
   }
 
   #apply({ rows, after, anchor }: RowsChanged): void {

@@ -7,8 +7,17 @@
 import type { ServiceError } from '../../../core/errors.ts';
 import type { AccountId } from '../../../core/ids.ts';
 import type { Rows, RowsChange, Stored } from '../../database/rows-contract.ts';
-import { defineTable, joinChanges } from '../../database/table.ts';
-import { type Entities, type EntityKind, entityTable, newEntityId, type StoredEntity } from './entity.ts';
+import { defineIndex, indexSource, joinChanges } from '../../database/table.ts';
+import { accountTable } from '../accounts.ts';
+import {
+  type Entities,
+  type EntityKind,
+  entityTable,
+  iamTable,
+  idPrefixes,
+  newEntityId,
+  type StoredEntity,
+} from './entity.ts';
 import { alreadyExists, noSuchEntity } from './errors.ts';
 
 interface NameRecord {
@@ -17,8 +26,17 @@ interface NameRecord {
 }
 
 /** Their names: `<account>/<kind>/<name in lower case>`. A deleted name keeps its row. */
-export const nameTable = defineTable<NameRecord>({
+export const nameTable = defineIndex<NameRecord>({
   name: 'iam-name',
+  sources: [
+    indexSource(iamTable.as<Entities[EntityKind]>(), ({ id, value: { account, name } }) =>
+      (Object.keys(idPrefixes) as EntityKind[])
+        .filter((kind) => id.startsWith(idPrefixes[kind]))
+        .map((kind) => [nameId(account, kind, name), { id }]),
+    ),
+    indexSource(accountTable, ({ id, value: { alias } }) => (alias ? [[`alias/${alias}`, { id }]] : [])),
+  ],
+  vacant: { id: null },
   sinceSchema: 3,
   secret: 'none',
   backup: 'sync',

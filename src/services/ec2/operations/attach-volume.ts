@@ -1,7 +1,7 @@
 import { ServiceError } from '../../../core/errors.ts';
 import { takeRandom } from '../../../core/random-pool.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
-import { deviceRowId, SALT_SIZE } from '../attachments.ts';
+import { SALT_SIZE } from '../attachments.ts';
 import { Undo } from '../cleanup.ts';
 import { operation } from '../ec2.ts';
 import { invalidValue } from '../errors.ts';
@@ -10,7 +10,7 @@ import { requireReady } from '../new-image.ts';
 import { arnOf, newId } from '../resources.ts';
 import { attachmentsOf } from '../responses.ts';
 import { onAttachment } from '../rules/targets.ts';
-import { type Attachment, deviceTable, slotTable, volumeTable } from '../tables.ts';
+import { type Attachment, deviceRowId, deviceTable, slotTable, volumeTable } from '../tables.ts';
 import { requireInstanceId } from './describe-instances.ts';
 
 /** EC2 API reference, "AttachVolume". The instance and the device are names that the caller chooses. */

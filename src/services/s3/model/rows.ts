@@ -3,7 +3,7 @@
 import type { AccountId, Region } from '../../../core/ids.ts';
 import type { Rows, Stored } from '../../../platform/database/rows-contract.ts';
 import type { FileRef } from '../../../platform/database/table.ts';
-import { defineIndex, defineTable } from '../../../platform/database/table.ts';
+import { defineIndex, defineTable, indexSource } from '../../../platform/database/table.ts';
 import type { ObjectBinding } from '../envelope/binding.ts';
 import { TAG_SIZE } from '../envelope/gcm.ts';
 import { MANIFEST_MAX, manifestOffset } from '../envelope/layout.ts';
@@ -128,6 +128,11 @@ export type StoredObject = Stored<ObjectRow>;
 /** Buckets by owner: `<account>/<bucket>`. */
 export const bucketsByAccount = defineIndex<Pick<BucketRow, 'region' | 'created'>>({
   name: 'bucket-by-account',
+  sources: [
+    indexSource(bucketTable, ({ id, value: { account, region, created } }) => [
+      [bucketByAccountRowId(account, id), { region, created }],
+    ]),
+  ],
   sinceSchema: 1,
   secret: 'none',
   backup: 'sync',
