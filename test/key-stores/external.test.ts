@@ -5,9 +5,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, beforeEach, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
-import { findRepairs } from '../../src/operator/rebuild-indexes.ts';
 import type { AllowedProxy } from '../../src/platform/service/platform.ts';
-import { externalKeyTable } from '../../src/services/kms/external-store.ts';
 import { OrderKeys } from '../../src/services/kms/index.ts';
 import { ACCOUNT, OTHER_ACCOUNT, REGION, startKms, type TestKms } from '../support/kms.ts';
 import { certificateFor, FakeProxy, newCredential } from '../support/xks-proxy.ts';
@@ -214,7 +212,6 @@ test('of two calls that claim the same external key or URI at once, one wins', a
     'XksKeyAlreadyInUseException',
     'ok',
   ]);
-  assert.equal((await findRepairs(kms.rows, externalKeyTable)).size, 0);
   const same = { XksProxyUriPath: '/raced/kms/xks/v1' };
   assert.deepEqual(await race('CreateCustomKeyStore', [storeRequest(same), storeRequest(same)]), [
     'XksProxyUriInUseException',

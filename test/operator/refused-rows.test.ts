@@ -7,6 +7,7 @@ import { keyOf } from '../../src/platform/audit/fresh-rows/state-map.ts';
 import { nameTable } from '../../src/platform/auth/directory/directory.ts';
 import type { JobContext, JobRequest } from '../../src/platform/database/job-runner.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
+import { externalKeyTable } from '../../src/services/kms/external-store.ts';
 import { HmacAuthenticator } from '../database/hmac-authenticator.ts';
 import { temporaryStore } from '../database/temporary.ts';
 import { overwriteRow } from '../support/rows.ts';
@@ -37,6 +38,17 @@ test('a rebuild frees the names of removed users, and returns theirs to revived 
   await indexJob(rows).run({} as JobRequest, { signal: t.signal } as JobContext);
   const ids = (await rows.scan(nameTable, '', { limit: 10 })).map(({ value }) => value.id);
   assert.deepEqual(ids, [null, 'AIDAREVIVED', 'AIDAFORMER', 'AIDA2', 'AIDAUNNAMED']);
+});
+
+test('a rebuild frees the external key of a removed KMS key, and reserves that of a revived one', async (t) => {
+  const inExternalStore = { id: 'cks-1', xksKeyId: 'revived' };
+  const rows = await rowsWith(t, [
+    ['key', `${OWN}/us-east-1/1`, { account: OWN, region: 'us-east-1', id: '1', inExternalStore }],
+    ['external-key', `${OWN}/us-east-1/cks-1/removed`, { keyId: '2' }],
+  ]);
+  await indexJob(rows).run({} as JobRequest, { signal: t.signal } as JobContext);
+  const entries = (await rows.scan(externalKeyTable, '', { limit: 10 })).map(({ id, value }) => [id, value]);
+  assert.deepEqual(entries, [[`${OWN}/us-east-1/cks-1/revived`, { keyId: '1' }]]);
 });
 
 test('a tenant learns of refused rows of its own account only, and of no order', async (t) => {
