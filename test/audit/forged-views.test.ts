@@ -11,7 +11,7 @@ import { openJournal } from '../../src/platform/audit/journal/journal.ts';
 import type { TreeRecord } from '../../src/platform/audit/tree/rows.ts';
 import type { StoreChange } from '../../src/platform/database/contract.ts';
 import { ACCOUNT, caller, keyArn, NODE, temporaryFolder } from './sample.ts';
-import { authenticator, forget, type Server, START, serve, use } from './views-server.ts';
+import { authenticator, forget, type Server, START, serve, use, viewRows } from './views-server.ts';
 
 describe('forged rows', () => {
   const decrypt = { name: 'Decrypt', uses: [use('s', 1, 1)], time: START + 1 };
@@ -173,6 +173,21 @@ describe('forged rows', () => {
       await server.abandon();
       assert.deepEqual(await outcomes(await serve(t, folder)), ['RowError', 'RowError', 'RowError']);
     });
+
+  it('include newer rows of the run from whose backup the server was restored', async (t) => {
+    const { folder, server } = await forge(t);
+    const rows = viewRows(server.store);
+    const original = (await Array.fromAsync(rows.scan(''))).filter(({ id }) =>
+      /^(usage|access-key|handed)\//.test(id),
+    );
+    await server.append({ ...decrypt, time: START + 2 });
+    await server.finish();
+    await rows.write(original.map(({ id, value }) => [id, { ...value, serial: Date.now() + DAY_MS }]));
+    const refused = ['RowError', 'RowError', 'RowError'];
+    assert.deepEqual(await outcomes(server), refused);
+    await server.abandon();
+    assert.deepEqual(await outcomes(await serve(t, folder)), refused);
+  });
 
   it('do not include the rows of a flush that was killed before its position', async (t) => {
     const { folder, server } = await forge(t);

@@ -156,6 +156,7 @@ export class JournalViews {
   /** The position of the rows; -1 until this process has written them. */
   #written = -1;
   #needsRebuild = false;
+  #isCaughtUp = false;
   #isClosed = false;
   #writing: Promise<void> | undefined;
   readonly #timer: NodeJS.Timeout | undefined;
@@ -213,6 +214,7 @@ export class JournalViews {
       if (role === 'leader') await this.#lead(facts);
     }
     this.#keyOutputs.loaded();
+    this.#isCaughtUp = true;
     journal.subscribe?.((entry) => this.#apply(entry));
   }
 
@@ -319,6 +321,8 @@ export class JournalViews {
     const { rows, node, report = process.emitWarning } = this.#parts;
     const index = this.#applied;
     if (index === this.#written && !this.#needsRebuild) return;
+    // This flush lists all that earlier runs wrote here. One of them may still be running, if this server is its restored copy.
+    const runs = this.#isCaughtUp ? [this.#inventory.run] : this.#inventory.runs;
     const leaf = this.#last ? leafOf(this.#last) : this.#leafAtStart;
     const reached = {
       index,
@@ -334,14 +338,13 @@ export class JournalViews {
       const changes = [];
       for (const view of views) changes.push(await view.beginFlush(rows));
       const { serials: inventory, changes: lists } = this.#inventory;
-      const { runs } = this.#inventory;
       const state = { inventory, runs, listsAll: true, needsRebuild: this.#needsRebuild };
       const position = { ...reached, ...state };
       if (this.#unannounced && lists.length > 0)
-        await rows.write([[positionId(node), { ...this.#unannounced, runs }]]);
+        await rows.write([[positionId(node), { ...this.#unannounced, runs: this.#inventory.runs }]]);
       await rows.write([...changes.flat(), ...lists, [positionId(node), position]]);
       for (const view of [...views, this.#inventory]) view.commitFlush();
-      [this.#written, this.#unannounced] = [index, undefined];
+      [this.#written, this.#unannounced, this.#inventory.runs] = [index, undefined, runs];
     } catch (error) {
       for (const view of [...views, this.#inventory]) view.abortFlush();
       report(new Error(`the journal views could not be stored: ${String(error)}`, { cause: error }));
