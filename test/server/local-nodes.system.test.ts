@@ -99,7 +99,10 @@ test('the seal is rotated in the way that the errors describe', async () => {
   const { code, stderr } = await lockholm(['seal', 'rotate', '--yes', '--data', first.data], { cwd });
   assert.equal(code, 0, stderr);
   install(first);
-  await first.stop();
+  // A killed node leaves its row, which must not be taken for a running node.
+  const [front = 0] = processesOf(first.pid, 'server/front');
+  for (const pid of [first.pid, front]) process.kill(pid, 'SIGKILL');
+  await first.exited;
   await assert.rejects(cluster.add(), /one start with --nodes 1, and install the file next-seal/);
   const second = await cluster.add({ args: ['--nodes', '1'] });
   install(second);

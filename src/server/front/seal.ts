@@ -89,24 +89,37 @@ export async function lockRotation(
   }
 }
 
-/** Running nodes have the earlier seal, and would fail all calls from the first step of the rotation. */
-async function requireNoNodes(rows: Rows, postgres: PostgresStore): Promise<void> {
-  const now = await postgres.now();
-  const hosts = (await listNodes(rows)).flatMap(({ value }) => (isAlive(value, now) ? value.host : []));
-  if (hosts.length === 0) return;
-  throw new StoreError(
-    'unavailable',
-    `this seal begins a rotation, but nodes with the earlier one are running, on ${[...new Set(hosts)].join(', ')}: stop them first`,
-  );
+/**
+ * Running nodes have the earlier seal, and would fail all calls from the first step of the rotation. A killed node leaves
+ * its row, so this waits for the next heartbeat or the end of the lease.
+ */
+async function requireNoNodes(
+  rows: Rows,
+  postgres: PostgresStore,
+  { settings, log }: StartContext,
+): Promise<void> {
+  const since = await postgres.now();
+  using waiting = waitingFor('the rotation of the seal waits to see whether other nodes run', settings, log);
+  for (let now = since; ; now = await postgres.now()) {
+    const alive = (await listNodes(rows)).map(({ value }) => value).filter((node) => isAlive(node, now));
+    if (alive.length === 0) return;
+    if (alive.some(({ seen }) => seen > since))
+      throw new StoreError(
+        'unavailable',
+        `this seal begins a rotation, but nodes with the earlier one are running, on ${[...new Set(alive.map(({ host }) => host))].join(', ')}: stop them first`,
+      );
+    await waiting.pause();
+  }
 }
 
 /** Completes a rotation, and returns the HSM families. The front MUST exit afterwards, because its caches are stale. */
 export async function rotateSeal(
   { Generation, Retired }: SealState,
-  { log }: StartContext,
+  context: StartContext,
   { store, postgres, sealFence, audit, shared, freshRows }: StoreAndJournal,
   { domain, authenticator, restore, declarations }: Unsealed,
 ): Promise<readonly string[]> {
+  const { log } = context;
   const open = () => openRows(domain.guardedStore, authenticator);
   const { sealGeneration } = domain.inForce;
   log.info('the seal is being rotated', { generation: Generation });
@@ -117,7 +130,7 @@ export async function rotateSeal(
         `this seal is in the middle of a rotation: start the restored folder with the earlier seal ${Retired.at(-1)?.Path ?? ''}`,
       );
     const rows = await open();
-    if (postgres !== undefined) await requireNoNodes(rows, postgres);
+    if (postgres !== undefined) await requireNoNodes(rows, postgres, context);
     await recordRotation(rows, authenticator, sealGeneration, await hsmFamilies(rows));
     await dropStoredAuthority(rows);
   }
