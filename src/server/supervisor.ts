@@ -69,6 +69,13 @@ const DRAIN_MS = 10_000;
 const GRACE_MS = 1_000;
 const signals = ['SIGTERM', 'SIGINT'] as const;
 
+const FRONT_FLAGS = [
+  // This signal opens a debugger, whose port is open to every user of the machine.
+  '--disable-sigusr1',
+  // Under load, V8's own limit can stay so close to the front's 40 MiB that it marks the whole heap every two seconds.
+  '--initial-old-space-size=128',
+];
+
 /** Starts the engines and the front. Throws SealError, before starting either, if the seal cannot be used. */
 export function startSupervisor(options: SupervisorOptions): Supervisor {
   return new Running(options);
@@ -215,8 +222,7 @@ class Running implements Supervisor {
 
   #spawnFront(): ChildProcess {
     const { main, argv, env } = this.#options.front;
-    // Disable the signal that opens a debugger, because its port is open to every user of the machine.
-    const front = spawn(process.execPath, ['--disable-sigusr1', main, ...argv], {
+    const front = spawn(process.execPath, [...FRONT_FLAGS, main, ...argv], {
       env,
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
     });
