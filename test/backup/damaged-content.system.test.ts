@@ -100,7 +100,8 @@ test('in a bucket too, a copy that a former leader removes late has an alias', a
   await copy(name, Buffer.from('block'));
   const frozen = Promise.withResolvers<void>();
   const remove = () => new Promise<void>(() => frozen.resolve());
-  void guardRemovals({ ...repository, copy, remove }).removeCopies([name]);
+  const requireSoleWriter = async () => undefined;
+  void guardRemovals({ ...repository, copy, remove }).removeCopies([name], { requireSoleWriter });
   await frozen.promise;
   const successor = guardRemovals({ ...repository, copy });
   assert.ok(await successor.copy(name, Buffer.from('block')));
@@ -108,6 +109,6 @@ test('in a bucket too, a copy that a former leader removes late has an alias', a
   await readCopy(repository, name, (chunk) => assert.equal(chunk.toString(), 'block'));
   const aliases = await Array.fromAsync(listCopies(repository));
   assert.deepEqual([aliases.map(withoutAlias), aliases.includes(name)], [[name], false]);
-  await successor.removeCopies(aliases);
+  await successor.removeCopies(aliases, { requireSoleWriter });
   assert.deepEqual(await Array.fromAsync(client.list(), ({ key }) => key.split('/')[0]), ['retired']);
 });

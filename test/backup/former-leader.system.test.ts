@@ -195,3 +195,50 @@ test('a repository cannot fill the memory with retired lists', async (t) => {
   const access = guardRemovals({ ...folder, list, copy: () => assert.fail() });
   await assert.rejects(access.copy(SEGMENT, null), /use a new repository/);
 });
+
+for (const moment of ['before it lists the copies', 'before it writes its list'])
+  test(`a server that was replaced ${moment} removes nothing that its successor needs`, async (t) => {
+    const { bringBack, change, open, folder, source, check } = await withHistory(t);
+    await (await open()).save(true);
+    // A promoted successor has another database, so no term stops the former server.
+    const replace = async () => {
+      await Promise.all([bringBack(), change()]);
+      await (await open()).save(false);
+    };
+    const list = async (name: string) => {
+      if (name === 'files' && moment.endsWith('copies')) await replace();
+      return folder.list(name);
+    };
+    const copy = async (name: string, bytes: CopySource) => {
+      if (name.startsWith('removing/') && moment.endsWith('list')) await replace();
+      return writeCopy(folder, name, bytes, () => undefined);
+    };
+    const { pruner, writer } = await open(Infinity, false, { list, copy });
+    const kept = (await listSnapshots(folder, source)).at(-1) ?? assert.fail();
+    const outcome = await pruner.prune(kept, writer).catch(String);
+    await check();
+    assert.match(String(outcome), /another process/);
+    assert.equal((await folder.list('removing')).length, moment.endsWith('list') ? 1 : 0);
+  });
+
+test('a copy that its own writer needs again during a pruning stays, or is written after its removal', async (t) => {
+  for (const moment of ['listing', 'removal']) {
+    const { bringBack, open, folder, check, saveAndPrune } = await withHistory(t);
+    const name = copyName(RETURNING);
+    const copy = async (each: string, bytes: CopySource) => {
+      const isList = each.startsWith('removing/') && leader.writer.head?.summary.number === 2;
+      if (moment === 'listing' && isList) await bringBack().then(() => leader.save(false));
+      return writeCopy(folder, each, bytes, () => undefined);
+    };
+    const remove = async (each: string) => {
+      // The point is published without its content, which waits for this removal.
+      if (moment === 'removal' && each === name) await bringBack().then(() => leader.writer.write(false));
+      return folder.remove(each);
+    };
+    const leader = await open(Infinity, false, { copy, remove });
+    await saveAndPrune(leader);
+    await leader.writer.copied();
+    await leader.save(false);
+    await check();
+  }
+});

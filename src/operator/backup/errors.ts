@@ -39,3 +39,6 @@ export const collectDamage =
     ignoreDamage(error);
     messages.push(messageOf(error));
   };
+
+export const changedPoints = (): BackupError =>
+  new BackupError('unavailable', 'another process has changed its points');

@@ -38,7 +38,13 @@ export interface RepositoryAccess extends Omit<WritableRepository, 'remove'> {
   /** The start of `kept` MUST exist. Readers then ignore these files, and writers use later numbers. */
   removePointsBefore(kept: Point): Promise<void>;
   /** The name of a copy can be needed again, as when a block returns. So it is first listed for later writers. */
-  removeCopies(names: readonly string[], isNeeded?: (name: string) => boolean): Promise<void>;
+  removeCopies(names: readonly string[], checks: RemovalChecks): Promise<void>;
+}
+
+interface RemovalChecks {
+  /** MUST reject if another writer has added a point. A promoted server has another database, so no term shows that. */
+  readonly requireSoleWriter: () => Promise<void>;
+  readonly isNeeded?: (name: string) => boolean;
 }
 
 const REMOVING = 'removing';
@@ -62,13 +68,15 @@ export function guardRemovals(access: UnguardedAccess): RepositoryAccess {
   const retired = () => (loading ??= loadRetired(access).catch(reload));
   const running = new Set<Promise<void>>();
 
-  async function removeListed(names: readonly string[], isNeeded: (name: string) => boolean) {
+  async function removeListed(names: readonly string[], { requireSoleWriter, isNeeded }: RemovalChecks) {
     const { fingerprints } = await retired();
     const listed = names.map(fingerprintOf).filter((each) => !fingerprints.has(each));
     const list = `${REMOVING}/${randomUUID()}`;
     if (listed.length > 0) await access.copy(list, encodeList(listed));
+    // A successor that has begun before this would not know the list.
+    await requireSoleWriter();
     for (const name of names) {
-      if (isNeeded(name)) continue;
+      if (isNeeded?.(name)) continue;
       // A removal that has failed may still take effect, so its list is then treated like that of a former leader.
       const removal = remove(name).catch(reload);
       running.add(removal);
@@ -111,9 +119,11 @@ export function guardRemovals(access: UnguardedAccess): RepositoryAccess {
       for (const folder of ['points', 'snapshots', 'content', 'ranges', 'clusters', 'start'])
         for (const name of await listNumbered(access, folder)) if (!isKept(name)) await remove(name);
     },
-    async removeCopies(names, isNeeded = () => false) {
+    async removeCopies(names, checks) {
+      // The names may be those of a successor's new copies, which no list should have.
+      await checks.requireSoleWriter();
       for (let at = 0; at < names.length; at += NAMES_PER_LIST)
-        await removeListed(names.slice(at, at + NAMES_PER_LIST), isNeeded);
+        await removeListed(names.slice(at, at + NAMES_PER_LIST), checks);
     },
   };
 }

@@ -1,7 +1,7 @@
 /** Removes the points before a complete snapshot, and the files that only they need. */
 
 import { assertDefined } from '../../../core/ids.ts';
-import { ignoreDamage, missingFile } from '../errors.ts';
+import { changedPoints, ignoreDamage, missingFile } from '../errors.ts';
 import { checkArchive, openArchive, readRecords } from '../repository/archive.ts';
 import { findCopy, readCopy } from '../repository/copies.ts';
 import type { ContentSummary, Point } from '../repository/point.ts';
@@ -9,6 +9,7 @@ import { fingerprintOf, type RepositoryAccess } from '../repository/removals.ts'
 import type { Repository } from '../repository/repository.ts';
 import {
   copyName,
+  endName,
   firstRetained,
   listCopies,
   listNumbered,
@@ -71,7 +72,7 @@ export class Pruner {
   }
 
   /** Drops everything before `kept`. It can be interrupted at any step, and repeated. Calls MUST NOT overlap. */
-  async prune(kept: Point, writer: Pick<PointWriter, 'copied'>): Promise<void> {
+  async prune(kept: Point, writer: Pick<PointWriter, 'copied' | 'head'>): Promise<void> {
     const { repository } = this;
     const content = assertDefined(kept.content ?? undefined, 'content index');
     const images = kept.clusters.map(({ copy }) => copy);
@@ -86,7 +87,7 @@ export class Pruner {
     try {
       // Earlier copies are in an index after this, and later ones add themselves.
       await writer.copied();
-      await this.#removeUnused(this.#used, content);
+      await this.#removeUnused(this.#used, content, writer);
     } finally {
       this.#used = undefined;
     }
@@ -103,7 +104,11 @@ export class Pruner {
       if (head[0] === 'file') await findCopy(repository, copyName(head[1]));
   }
 
-  async #removeUnused(used: Set<number>, keptIndex: string): Promise<void> {
+  async #removeUnused(
+    used: Set<number>,
+    keptIndex: string,
+    writer: Pick<PointWriter, 'head'>,
+  ): Promise<void> {
     const { repository } = this;
     const [snapshots, indexes] = [
       await listNumbered(repository, 'snapshots'),
@@ -118,11 +123,17 @@ export class Pruner {
       for await (const [head] of readRecords(repository, await openArchive(repository, name)))
         if (head[0] === 'file') used.add(fingerprintOf(copyName(head[1])));
     const isUsed = (name: string): boolean => used.has(fingerprintOf(withoutAlias(name)));
+    const requireSoleWriter = async (): Promise<void> => {
+      // The head is read last, because this writer may add points meanwhile.
+      const end = (await listNumbered(repository, 'end')).at(-1) ?? '';
+      if (end > endName(writer.head?.summary.number ?? 0)) throw changedPoints();
+    };
+    const checks = { requireSoleWriter, isNeeded: isUsed };
     const unused: string[] = [];
     for await (const name of listCopies(repository))
       if (!isUsed(name) && unused.push(name) === UNUSED_AT_ONCE)
-        await repository.removeCopies(unused.splice(0), isUsed);
-    await repository.removeCopies(unused, isUsed);
+        await repository.removeCopies(unused.splice(0), checks);
+    await repository.removeCopies(unused, checks);
     await repository.removeEarlierCopies();
   }
 }

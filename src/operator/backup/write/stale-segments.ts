@@ -1,6 +1,6 @@
 /** Keeps the journal of a lost server out of its successor's snapshots. Segments are named only by their first index. */
 
-import { BackupError } from '../errors.ts';
+import { changedPoints } from '../errors.ts';
 import type { Archive } from '../repository/archive.ts';
 import { storedCopies } from '../repository/copies.ts';
 import type { Point } from '../repository/point.ts';
@@ -20,9 +20,10 @@ export async function removeStaleSegments(
   for (const { path } of closedSegments({ closed }))
     for await (const { name } of storedCopies(repository, copyName(path))) stale.push(name);
   // If this server has been replaced, the copies belong to its successor.
-  if ((await listNumbered(repository, 'points')).at(-1) !== head?.name)
-    throw new BackupError('unavailable', 'another process has changed its points');
-  await repository.removeCopies(stale);
+  const requireSoleWriter = async (): Promise<void> => {
+    if ((await listNumbered(repository, 'points')).at(-1) !== head?.name) throw changedPoints();
+  };
+  await repository.removeCopies(stale, { requireSoleWriter });
 }
 
 /** A former leader may have published `head` just after its successor had taken the segments of its snapshot for stale. */
