@@ -3,6 +3,8 @@ import { hash, randomInt } from 'node:crypto';
 import { dirname, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
+import { refusedRowOperations } from '../../src/operator/operations/refused-rows.ts';
+import { requireHistory } from '../../src/operator/tree/anchor.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
 import {
   authenticChanges,
@@ -14,6 +16,7 @@ import { FreshRows } from '../../src/platform/audit/fresh-rows/fresh-rows.ts';
 import { ABSENT, keyOf, StateMap, stateOf } from '../../src/platform/audit/fresh-rows/state-map.ts';
 import { openJournal } from '../../src/platform/audit/journal/journal.ts';
 import { lockholmEvent } from '../../src/platform/audit/lockholm-event.ts';
+import { TREE_ROW, treeTable } from '../../src/platform/audit/tree/rows.ts';
 import { ignoreConflict } from '../../src/platform/database/conflict.ts';
 import { type Store, StoreError } from '../../src/platform/database/contract.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
@@ -213,6 +216,27 @@ test('an entry that is overwritten before an anchor is noticed', async (t) => {
   assert((await start()).fresh.log.isIncomplete);
 });
 
+for (const isRestarted of [false, true])
+  test(`a row that came and went between two anchors cannot be revived${isRestarted ? ', after a restart too' : ''}`, async (t) => {
+    const { store, journal, start, remove } = await setUp(t);
+    const { fresh, rows } = await start();
+    const kept = await fresh.anchor(undefined, async () => undefined);
+    await rows.commit(table.insert('a', {}));
+    const row = (await store.get(table.name, 'a')) ?? assert.fail();
+    await rows.commit(table.delete((await rows.get(table, 'a')) ?? assert.fail()));
+    await fresh.log.flush();
+    await fresh.log.save();
+    const proof = await (isRestarted ? (await start()).fresh : fresh).anchor(kept, async () => kept);
+
+    await store.commit({ put: [row] });
+    await remove('row-states', 'root');
+    const entries = (await Array.fromAsync(journal.read(0))).toSpliced(2, 1);
+    t.mock.method(journal, 'read', () => entries);
+    const next = (await start()).fresh;
+    await next.requireHistory(proof, async () => proof);
+    assert.equal(next.mode, 'held');
+  });
+
 test("the proof in the tree's head outlasts any number of anchors", async (t) => {
   const { fresh, rows } = await (await setUp(t)).start();
   const kept = await fresh.anchor(undefined, async () => undefined);
@@ -243,6 +267,20 @@ test('a node that read the head many anchors ago is not held, unless the head st
   await remove(table.name, '0');
   assert.equal(await store.get(table.name, '0'), undefined);
   await assert.rejects(fresh.store.get(table.name, '0'), /is missing/);
+});
+
+test('accepting the listed rows does not accept a head of another history that appears meanwhile', async (t) => {
+  const { start, remove } = await setUp(t);
+  const { fresh, rows } = await start();
+  await rows.commit(table.insert('a', {}));
+  await remove(table.name, 'a');
+  const [check, accept] = refusedRowOperations(fresh, rows);
+  const head = { rows: { proof: 'of other states', marks: [] } } as never;
+  const commit = () => rows.commit(treeTable.insert(TREE_ROW, head));
+  const call = { record: {}, time: 0, commit } as never;
+  await accept?.run(await check?.run({}, call, null), call, null);
+  await requireHistory(fresh, rows);
+  assert.equal(fresh.mode, 'held');
 });
 
 test('an entry whose body is erased is noticed', async (t) => {

@@ -87,6 +87,8 @@ export class RowLog {
   #sequence = 0;
   #unsaved = 0;
   #anchor: string | undefined;
+  /** Whether an entry has followed that anchor. The digest would not show a row that was added and removed again. */
+  #hasChanged = false;
   #fence: Fence | undefined;
   /** A single server's commits wait for this. */
   #pause: Promise<void> | undefined;
@@ -112,6 +114,7 @@ export class RowLog {
     await journal.catchUp();
     [this.states, this.#anchor, this.proofs] = [new StateMap(pages, digest), anchor, proofs];
     this.onChange?.('unknown');
+    this.#hasChanged = snapshot?.hasChanged === true;
     this.isIncomplete = index < journal.first;
     [this.savedIndex, this.#index, this.#sequence] = [index, Math.min(index, journal.size), sequence];
     await this.#readJournal(isRestored);
@@ -154,7 +157,7 @@ export class RowLog {
 
   /** Whether no state has changed since the last anchor. */
   get isAnchored(): boolean {
-    return this.proofs.at(-1) === this.#proof();
+    return !this.#hasChanged && this.proofs.at(-1) === this.#proof();
   }
 
   /**
@@ -217,7 +220,8 @@ export class RowLog {
     const begin = () => {
       const index = journal.isShared ? this.#index : journal.size;
       const { digest, pages } = this.states;
-      const position = { index, sequence: this.#sequence, digest, anchor: this.#anchor, proofs: this.proofs };
+      const anchors = { anchor: this.#anchor, proofs: this.proofs, hasChanged: this.#hasChanged };
+      const position = { index, sequence: this.#sequence, digest, ...anchors };
       return { index, changes: this.#unsaved, stored: this.#snapshots.save(position, pages) };
     };
     const { index, changes, stored } = journal.isShared ? begin() : await this.#paused(begin);
@@ -327,6 +331,7 @@ export class RowLog {
       this.states.set(key, isOurs ? row[2] : DISPUTED);
     }
     this.#unsaved += rows.length || 1;
+    this.#hasChanged = anchor === undefined || !isOurs;
     if (anchor === undefined || !isOurs) return;
     const [id, kept, digest] = anchor;
     if (digest !== '' && digest !== this.states.digest) this.isIncomplete = true;

@@ -12,10 +12,11 @@ export interface Position {
   /** The snapshot reflects the entries before this index, and the changes up to this sequence number. */
   readonly index: number;
   readonly sequence: number;
-  /** These three are absent from a snapshot that is older than the first anchor. */
+  /** These four are absent from a snapshot that is older than the first anchor. */
   readonly digest?: string;
   readonly anchor?: string | undefined;
   readonly proofs?: readonly string[];
+  readonly hasChanged?: boolean;
 }
 interface Root extends Position {
   readonly pages: readonly string[];
