@@ -9,8 +9,8 @@ import { TaskQueue } from '../core/task-queue.ts';
 /** The node's side. A commit is one line, which the host does not parse. */
 export interface Commits {
   readonly lastLine: string;
-  /** Whether the line names a commit that this database should have, but does not. Rejects with StoreError. */
-  lacks(line: string): Promise<boolean>;
+  /** Whether the host at this address names a commit that this database should have, but does not. Rejects with StoreError. */
+  lacks(line: string, address: string): Promise<boolean>;
 }
 
 /** Followed by the server's identity, this is the PSK identity of an exchange. */
@@ -19,9 +19,9 @@ const LINE_BYTES = 256;
 const IDLE_MS = 15_000;
 
 /** Gives the host this node's last commit. Resolves with false instead if the database lacks the host's. */
-export async function exchangeCommit(host: Socket, commits: Commits): Promise<boolean> {
+export async function exchangeCommit(host: Socket, address: string, commits: Commits): Promise<boolean> {
   try {
-    const lacks = await commits.lacks(await readLine(host)).catch((cause: unknown) => {
+    const lacks = await commits.lacks(await readLine(host), address).catch((cause: unknown) => {
       // Tenants may see the message.
       throw new Error('the database does not answer', { cause });
     });

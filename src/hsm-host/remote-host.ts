@@ -89,7 +89,7 @@ export class RemoteHost {
   #exchange(psk: Buffer, server: string, commits: Commits): Promise<boolean> {
     const { address, kind } = this.#options;
     return connectToHost(address, { psk, identity: EXCHANGE_PREFIX + server }, kind).then(
-      (socket) => exchangeCommit(socket, commits),
+      (socket) => exchangeCommit(socket, addressText(address), commits),
       (error: Error) => isIdentityRefused(error) || Promise.reject(error),
     );
   }

@@ -11,10 +11,13 @@ import { inspect } from 'node:util';
 import { connectToStore } from '../../src/cli/database.ts';
 import { parsePostgresUrl } from '../../src/platform/database/postgres/address.ts';
 import { openPostgresStore } from '../../src/platform/database/postgres/store.ts';
+import { openRows } from '../../src/platform/database/rows.ts';
+import { commitsForHosts } from '../../src/server/front/host-commits.ts';
 import { reservePorts } from '../support/free-address.ts';
 import { POSTGRES_PASSWORD, sql, startPostgres, unprivileged, waitForDatabase } from '../support/postgres.ts';
 import { postgresFolder, requirePrograms } from '../support/programs.ts';
 import { ids, isCode, row } from './fixtures.ts';
+import { HmacAuthenticator } from './hmac-authenticator.ts';
 
 await requirePrograms('postgres', 'pgbouncer', 'openssl');
 const postgres = await startPostgres();
@@ -295,4 +298,25 @@ test('TLS verifies the authority and the name of the server', async (t) => {
   await assert.rejects(open(t, `${url}?sslrootcert=${own}`), /does not match/);
   for (const query of [`sslrootcert=${other}`, `sslmode=require&sslrootcert=${other}`, 'sslmode=verify-full'])
     await assert.rejects(open(t, `${byName}?${query}`), /self-signed certificate\. Check sslmode/);
+});
+
+test("a copy of the database stays away from a host after it has pruned the host's commit", async (t) => {
+  const url = await postgres.createDatabase();
+  const store = await open(t, url);
+  const authenticator = new HmacAuthenticator();
+  // Each call stands for another start.
+  const lacks = async (line: string, host = 'host:1') =>
+    commitsForHosts(store, await openRows(store, authenticator)).lacks(line, host);
+  await store.commit({ put: [row('a')] });
+  const own = store.commits.lastLine;
+  const original = own.replace(/\S+\n$/, `${crypto.randomUUID()}\n`);
+  assert.deepEqual([await lacks(own), await lacks(original)], [false, true]);
+  await sql(
+    url,
+    'UPDATE lockholm.head SET pruned = position; DELETE FROM lockholm.commit_mark WHERE position < 2',
+  );
+  assert.equal(await lacks(original), true);
+  assert.equal(await lacks(own, 'absent-for-long:1'), false);
+  // The operator has removed the host's file.
+  assert.deepEqual([await lacks('\n'), await lacks(own)], [false, false]);
 });

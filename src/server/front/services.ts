@@ -40,6 +40,7 @@ import { s3Service } from '../../services/s3/index.ts';
 import type { VolumeClient } from '../../volume-host/client.ts';
 import { restoreAuthority } from '../tls/stored-authority.ts';
 import { bindBackup } from './backup.ts';
+import { commitsForHosts } from './host-commits.ts';
 import { identityForHosts } from './hsm-hosts.ts';
 import type { JoinedNode } from './node.ts';
 import { refusedServices } from './postgres.ts';
@@ -65,7 +66,8 @@ export async function startServices(
   const { data } = settings;
   const warn = (event: string, facts: Readonly<Record<string, unknown>>): void => log.warn(event, facts);
 
-  const remoteVolumes = remoteVolumeHost(settings, rows, storage.postgres?.commits, log);
+  const hostCommits = storage.postgres && commitsForHosts(storage.postgres, rows);
+  const remoteVolumes = remoteVolumeHost(settings, rows, hostCommits, log);
   const volumeHost = remoteVolumes?.client ?? localVolumes;
   closing.defer(() => hsmHost.close());
   closing.defer(() => volumeHost.close());
@@ -256,7 +258,7 @@ export async function startServices(
     await backup.start();
     if (isLive) return;
     isLive = true;
-    hsmHost.open(hostsIdentity, storage.postgres?.commits);
+    hsmHost.open(hostsIdentity, hostCommits);
     remoteVolumes?.open(hostsIdentity);
     for (const work of deferred) work();
   };

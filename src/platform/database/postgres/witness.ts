@@ -40,8 +40,8 @@ const NEEDS_CUSTODIANS =
 const RECORD = `UPDATE lockholm.head SET lost = lost || $3::uuid
   WHERE id = $1 AND accepted <= $2 AND $3 <> ALL (lost) AND NOT EXISTS (SELECT FROM lockholm.commit_mark WHERE mark = $3)`;
 
-const LACKS = `SELECT FROM lockholm.head WHERE lockholm.require_primary() AND $1 >= pruned
-  AND NOT EXISTS (SELECT FROM lockholm.commit_mark WHERE mark = $2)`;
+const LACKS = `SELECT NOT EXISTS (SELECT FROM lockholm.commit_mark WHERE mark = $2) AS lacks
+  FROM lockholm.head WHERE lockholm.require_primary() AND $1 >= pruned`;
 
 export class Witness {
   /** Resolves like `Database.failed`, but only after a loss was recorded. */
@@ -93,10 +93,11 @@ export class Witness {
     return `${id} ${String(accepted).padStart(10, '0')} ${position.padStart(18, '0')} ${mark}\n`;
   }
 
-  /** Whether the database lacks the commit in the `lastLine` of some node. Rejects with StoreError. */
-  async lacks(line: string): Promise<boolean> {
+  /** Whether the database lacks the commit in some node's `lastLine`; undefined if it is too old. Rejects with StoreError. */
+  async lacks(line: string): Promise<boolean | undefined> {
     const seen = this.#parse(line);
-    return seen !== undefined && (await this.#database.query(LACKS, [seen.position, seen.mark])).length > 0;
+    if (seen === undefined) return false;
+    return (await this.#database.query<{ lacks: boolean }>(LACKS, [seen.position, seen.mark]))[0]?.lacks;
   }
 
   see<T extends Mark>(found: T): T {
