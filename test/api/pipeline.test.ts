@@ -169,6 +169,17 @@ describe('one call through the pipeline', () => {
     );
   });
 
+  test('a node catches up before each retry', async (t) => {
+    const catchUp = t.mock.fn(async () => undefined);
+    const node = await startServer({}, catchUp);
+    t.after(() => node.close());
+    await node.call('PutNote', { Name: 'a', Text: 'x' });
+    const usual = catchUp.mock.callCount();
+    node.notes.conflicts = 2;
+    await node.call('PutNote', { Name: 'a', Text: 'y' });
+    assert.equal(catchUp.mock.callCount(), 2 * usual + 2);
+  });
+
   test('a commit that keeps conflicting ends in a throttling error', async () => {
     server.notes.conflicts = 100;
     const answer = await server.call('PutNote', { Name: 'a', Text: 'x' });

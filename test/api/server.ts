@@ -79,7 +79,10 @@ export interface TestServer {
   close(): Promise<void>;
 }
 
-export async function startServer(limits: Partial<ListenerLimits> = {}): Promise<TestServer> {
+export async function startServer(
+  limits: Partial<ListenerLimits> = {},
+  catchUp?: () => Promise<void>,
+): Promise<TestServer> {
   const folder = await mkdtemp(join(tmpdir(), 'lockholm-wire-'));
   const world = await openWorld();
   world.clock.ms = Date.now();
@@ -96,6 +99,7 @@ export async function startServer(limits: Partial<ListenerLimits> = {}): Promise
     clock: world.clock,
     log,
     journalled: (id) => dropped.push(id),
+    catchUp,
   });
   const signatures = new SigV4Verifier(world);
   const unready = () => pipeline.unready;

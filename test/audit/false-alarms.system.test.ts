@@ -49,7 +49,7 @@ async function restart(site: Awaited<ReturnType<typeof setUp>>, step: () => void
   await requireHistory(fresh, rows);
   await fresh.compare();
   const tree = site.tree({ treeRows: rows, anchorRows: (kept) => fresh.anchor(kept, () => findProof(rows)) });
-  return { fresh, tree, change: () => rows.commit(table.insert(crypto.randomUUID(), {})) };
+  return { fresh, rows, tree, change: () => rows.commit(table.insert(crypto.randomUUID(), {})) };
 }
 
 test('a kill before or after any commit of a change, its anchor, its checkpoint and its snapshot', async (t) => {
@@ -69,6 +69,21 @@ test('a kill before or after any commit of a change, its anchor, its checkpoint 
   }
   assert.ok(steps > 14);
   assert.equal((await site.verify()).code, 0);
+});
+
+test('a node that was overtaken keeps the later proof of another node', async (t) => {
+  const site = await setUp(t);
+  const { fresh, rows, tree, change } = await restart(site);
+  await tree.publish(0);
+  async function anchorRows(kept: string | undefined) {
+    await change();
+    const own = await fresh.anchor(kept, () => findProof(rows));
+    await change();
+    await tree.publish(0);
+    return own;
+  }
+  await site.tree({ treeRows: rows, anchorRows }).publish(0);
+  assert.equal(await findProof(rows), fresh.log.proofs.at(-1));
 });
 
 test('a journal that is full for many checkpoints, while rows still change', async (t) => {

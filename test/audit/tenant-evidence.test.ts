@@ -29,6 +29,7 @@ import {
   signPage,
   verifySignedReport,
 } from '../../src/custody/report/signed.ts';
+import { reviewAction } from '../../src/operator/operations/review-action.ts';
 import type { Statement } from '../../src/platform/service/custodians/actions.ts';
 import type { Rules } from '../../src/platform/service/custodians/rules.ts';
 import { person, signedBy, testRules } from '../support/custodians.ts';
@@ -280,6 +281,18 @@ test('a review needs the signature of a reviewer who took no part, under the sam
     ),
   ] as const)
     assert.throws(() => countApprovals([each]), { name: 'TlogError', message });
+});
+
+test('a finding is refused if its entry would lose the signatures', async () => {
+  const action = approvalBy(['ana', 'fay'], { effects: ['x'.repeat(25_000)] });
+  const rows = { getTogether: async () => [{ value: { rules } }], get: async () => ({ value: action }) };
+  const finding = { verdict: 'justified', note: '€'.repeat(1000) } as const;
+  const Finding = JSON.stringify(signedBy({ statement: action.statement, finding, signatures: [] }, 'rae'));
+  const operation = reviewAction({ rows: rows as never, sealedRules: () => 0 });
+  await assert.rejects(
+    async () => operation.run({ Finding }, { record: {} } as never, null),
+    /Shorten the note/,
+  );
 });
 
 test('a forged approval fails the check, which names its entry', async () => {

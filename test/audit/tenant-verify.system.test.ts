@@ -241,5 +241,7 @@ test(
     assert.equal(code, 0);
     assert.match(stderr, /WARNING: At 20.* began a new log.*\nAccess that you revoked/);
     assert.match((await run(`custody report ${tenant}`)).stdout, /WARNING: The operator began a new log/);
+    await run(`custody report ${tenant} --signed warned.json`);
+    assert.match((await run('custody verify warned.json')).stdout, /^WARNING: The operator began a new log/m);
   },
 );

@@ -242,3 +242,12 @@ test('a copy that its own writer needs again during a pruning stays, or is writt
     await check();
   }
 });
+
+test('a stale segment is removed under its alias too', async (t) => {
+  const { freezeAt, open, folder, check } = await withHistory(t);
+  await freezeAt((name) => name === SEGMENT);
+  await (await open()).pruner.repository.copy(SEGMENT, Buffer.from('stale'));
+  await (await open()).save(true);
+  await folder.remove(SEGMENT);
+  await check();
+});

@@ -1,9 +1,10 @@
 /** Scheduled work on backups: daily ones, expiry and destruction, with their journal entries. */
 import assert from 'node:assert/strict';
-import { mkdirSync, readdirSync, rmSync } from 'node:fs';
+import { mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
+import { type BackupRecord, hsmBackupTable } from '../../src/services/cloudhsm/backup.ts';
 import { activeCluster, startCloudHsm, type TestCloudHsm } from '../support/cloudhsm-parts.ts';
 import { type CustomerCa, makeCustomerCa } from '../support/customer-ca.ts';
 import { fileNeedsOneServer } from '../support/one-server.ts';
@@ -86,6 +87,26 @@ test('a backup whose erasure has begun cannot be restored, and is destroyed late
   await assert.rejects(hsm.call('RestoreBackup', { BackupId }), /already being destroyed/);
   rmSync(file, { recursive: true });
   await passDays(0.5);
+  assert.ok((await backups('DELETED')).includes(BackupId));
+});
+
+test('an expiry that was interrupted is completed, and backups of the server no longer need the file', async () => {
+  const ready = await backups('READY');
+  const file = (id: string) => join(hsm.data, 'hsm-backups', id);
+  for (const id of ready) {
+    renameSync(file(id), `${file(id)}.away`);
+    mkdirSync(join(file(id), 'obstacle'), { recursive: true });
+  }
+  await passDays(2);
+  const [BackupId = ''] = await backups('PENDING_DELETION');
+  await assert.rejects(hsm.call('RestoreBackup', { BackupId }), /already being destroyed/);
+  const record = { state: 'PENDING_DELETION', content: {}, isErasing: true } as BackupRecord;
+  assert.deepEqual(hsmBackupTable.files !== 'none' && hsmBackupTable.files.of(record), []);
+  for (const id of ready) {
+    rmSync(file(id), { recursive: true });
+    renameSync(`${file(id)}.away`, file(id));
+  }
+  await passDays(1);
   assert.ok((await backups('DELETED')).includes(BackupId));
 });
 

@@ -26,6 +26,13 @@ async function storeObject(more: object): Promise<void> {
   });
 }
 
+test('an answer warns that the log cannot be confirmed', async () => {
+  const { KeyId } = (await kms.call('CreateKey')).KeyMetadata;
+  const tree = { confirmed: () => Promise.reject(new Error('down')), sign: () => assert.fail() };
+  const { notes } = await reporterOf(kms, { sources: { tree } }).ask('operator', KeyId);
+  assert.match(notes.join(), /cannot sign a checkpoint/);
+});
+
 test('a withdrawn imported key is not advised to move to a key that the operator has', async () => {
   const { KeyId } = await emptyKey();
   await importInto(KeyId, randomBytes(32));

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { systemClock } from '../../src/core/clock.ts';
+import type { AliasName, KeyId, Region } from '../../src/core/ids.ts';
 import { type Engine, EngineError } from '../../src/engine/protocol/messages.ts';
 import { reloadingEngine } from '../../src/operator/domain-keys/reloading-engine.ts';
 import { enforcementFrom, openEnforcement } from '../../src/platform/auth/enforcement.ts';
@@ -11,6 +12,7 @@ import { openRows } from '../../src/platform/database/rows.ts';
 import { settingTable } from '../../src/platform/database/table.ts';
 import { withCommit } from '../../src/platform/database/with-commit.ts';
 import type { Platform } from '../../src/platform/service/platform.ts';
+import { Aliases } from '../../src/services/kms/aliases.ts';
 import { Grants } from '../../src/services/kms/grants.ts';
 import type { KeyRecord } from '../../src/services/kms/key.ts';
 import { keyStoreRowId } from '../../src/services/kms/key-store.ts';
@@ -166,4 +168,29 @@ test('a slow read does not hide a grant that another node has created meanwhile'
   answer.resolve();
   await Promise.all([earlier, later]);
   assert.equal((await grants.ofGrantee(changedKey, 'grantee')).length, 1);
+});
+
+test('a call reads an object again if its catch-up shows that another node has replaced it', async () => {
+  await overwriteRow(other, 'bucket', 'drafts', { key: 'only' });
+  await overwriteRow(other, 'object', 'drafts/a', { size: 1 });
+  const rows = await newNode();
+  const pinned = new PinnedRows(rows, () => rows.refresh());
+  pinned.pin((await rows.get(bucketTable, 'drafts')) ?? assert.fail());
+  await rows.get(objectTable, 'drafts/a');
+  await overwriteRow(other, 'object', 'drafts/a', { size: 2 });
+  assert.equal((await pinned.get(objectTable, 'drafts/a'))?.value.size, 2);
+});
+
+test('a key has the alias that another node has just moved to it', async () => {
+  const [place, prefix, name] = [
+    { account: ACCOUNT, region: REGION as Region },
+    `${ACCOUNT}/${REGION}/`,
+    'alias/moved',
+  ];
+  await overwriteRow(other, 'alias', prefix + name, { name, target: 'first' });
+  const aliases = new Aliases(await newNode());
+  await aliases.find(place, name as AliasName);
+  await overwriteRow(other, 'alias', prefix + name, { name, target: 'second' });
+  await overwriteRow(other, 'alias-by-key', `${prefix}second/${name}`, { name });
+  assert.equal((await aliases.allOfKey(place, 'second' as KeyId)).length, 1);
 });

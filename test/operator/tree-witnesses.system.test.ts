@@ -4,8 +4,10 @@ import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { type TestContext, test } from 'node:test';
+import { checkpointLines } from '../../src/cli/audit/checkpoint.ts';
 import { signatureLine, verifierKey } from '../../src/core/tlog/note.ts';
 import { describeLog } from '../../src/custody/report/checkpoint.ts';
+import { describeCheckpoint } from '../../src/operator/tree/operations.ts';
 import type { TreeParts } from '../../src/operator/tree/parts.ts';
 import { Leadership } from '../../src/platform/database/leader.ts';
 import { testRules } from '../support/custodians.ts';
@@ -139,6 +141,11 @@ test('the status doubts cosignatures until a node has asked again, which the lea
   const { site, start } = await setUpWitnessed(t);
   const [follower, leader] = [start({ data: folder.path }), start()];
   assert.match((await follower.status()).doubt ?? '', /not been asked since this start/);
+  const { checkpoint = assert.fail(), doubt } = await follower.status();
+  assert.match(
+    checkpointLines(describeCheckpoint(checkpoint, doubt)).join(),
+    /NOT confirmed by witness.test/,
+  );
   await site.write(1);
   const stop = Leadership.sole().whileLeading(leader.lead);
   await eventually(async () => (await follower.status()).doubt === undefined).finally(stop);
