@@ -29,7 +29,7 @@ async function storeObject(more: object): Promise<void> {
 test('an answer warns that the log cannot be confirmed', async () => {
   const { KeyId } = (await kms.call('CreateKey')).KeyMetadata;
   const tree = { confirmed: () => Promise.reject(new Error('down')), sign: () => assert.fail() };
-  const { notes } = await reporterOf(kms, { sources: { tree } }).ask('operator', KeyId);
+  const { notes } = await reporterOf(kms, { sources: { tree } as never }).ask('operator', KeyId);
   assert.match(notes.join(), /cannot sign a checkpoint/);
 });
 
