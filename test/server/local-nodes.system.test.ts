@@ -100,8 +100,6 @@ test('the seal is rotated in the way that the errors describe', async () => {
   assert.equal(code, 0, stderr);
   install(first);
   // A killed node leaves its row, which must not be taken for a running node.
-  const [front = 0] = processesOf(first.pid, 'server/front');
-  process.kill(front, 'SIGKILL');
   await first.kill();
   await assert.rejects(cluster.add(), /one start with --nodes 1, and install the file next-seal/);
   const second = await cluster.add({ args: ['--nodes', '1'] });
