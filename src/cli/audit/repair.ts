@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { mkdir, readdir, readFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rename } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import type { Command } from 'commander';
 import { HOME_REGION } from '../../core/ids.ts';
@@ -7,7 +7,7 @@ import type { JsonObject } from '../../core/json.ts';
 import { TileTree } from '../../core/tlog/tiles.ts';
 import { journalPath, nodePath } from '../../operator/data-files.ts';
 import { JournalError } from '../../platform/audit/contract.ts';
-import { ENTRY_LOST } from '../../platform/audit/entry.ts';
+import { ENTRY_LOST, JOURNAL_REPAIRED } from '../../platform/audit/entry.ts';
 import { createEncoder } from '../../platform/audit/event.ts';
 import { openJournal } from '../../platform/audit/journal/journal.ts';
 import { repairSegment } from '../../platform/audit/journal/repair.ts';
@@ -17,6 +17,7 @@ import { lockholmEvent } from '../../platform/audit/lockholm-event.ts';
 import { headOf } from '../../platform/audit/tree/rows.ts';
 import { lockDataFolder } from '../../platform/database/data-lock.ts';
 import { replaceFileDurably, syncFolder } from '../../platform/database/durable-file.ts';
+import { ignoreMissing, listIfExists } from '../../platform/database/missing-files.ts';
 import { OPERATOR_ACCOUNT } from '../../platform/service/operator/operation.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { print, printJson } from '../output.ts';
@@ -36,6 +37,9 @@ interface Span {
   readonly end: number;
 }
 
+/** The originals are in this folder until their repair is journalled, so that the next run finishes an interrupted one. */
+const UNFINISHED = 'damaged-journal';
+
 export function registerRepair(audit: Command): void {
   const command = audit
     .command('repair')
@@ -47,23 +51,20 @@ export function registerRepair(audit: Command): void {
       throw new Failure(`${data} has no journal in files. Name the server's data folder with --data.`);
     using locks = new DisposableStack();
     for (const name of ['lock', 'front-lock'] as const) locks.defer(await lockDataFolder(data, name));
-    const damaged = await findDamaged(journalPath(data), files);
+    const damaged = await findDamaged(data, files);
     if (!yes)
       throw new Failure(
         `The segments that begin at entries ${damaged.map(({ first }) => first).join(', ')} are damaged. If a backup has them, copy ` +
           'them from there and lose nothing: docs/operate/damaged-journal.md. Otherwise add --yes.',
         EXIT_USAGE,
       );
-    const Originals = join(data, `damaged-journal-${Date.now()}`);
-    const repairs = await repair(data, damaged, Originals);
-    const Segments = repairs.map((each) => ({
-      First: each.first,
-      LostEntries: each.lostEntries,
-      LostBodies: each.lostBodies,
-    }));
+    const Segments = await repair(data, damaged);
+    const Originals = join(data, `${UNFINISHED}-${Date.now()}`);
+    await rename(join(data, UNFINISHED), Originals);
+    await syncFolder(data);
     if (json) return printJson({ Segments, Originals });
-    for (const { First, LostEntries, LostBodies } of Segments)
-      print(`Segment ${First} is repaired. Lost entries: ${LostEntries}. Lost bodies: ${LostBodies}.`);
+    for (const { First, LostEntries } of Segments)
+      print(`Segment ${First} is repaired. Lost entries: ${LostEntries}.`);
     print(`The damaged files are in ${Originals}. Start the server, and run: lockholm audit verify`);
     if (Segments.some(({ LostEntries }) => LostEntries > 0))
       print('It fails until the loss is accepted with: lockholm audit new-log');
@@ -71,16 +72,18 @@ export function registerRepair(audit: Command): void {
 }
 
 /** Rejects with Failure if there is none. */
-async function findDamaged(folder: string, files: readonly string[]): Promise<readonly Span[]> {
-  const [firsts, named] = [
-    segmentsAmong(await readdir(folder)),
-    segmentsAmong(files.map((path) => basename(path))),
-  ];
+async function findDamaged(data: string, files: readonly string[]): Promise<readonly Span[]> {
+  const folder = journalPath(data);
+  const firsts = segmentsAmong(await readdir(folder));
+  const named = segmentsAmong(files.map((path) => basename(path)));
+  const unfinished = segmentsAmong(await listIfExists(join(data, UNFINISHED)));
   const damaged: Span[] = [];
   const progress = progressLine();
   for (const [i, first] of firsts.entries()) {
     const end = firsts[i + 1];
-    if (end === undefined || (files.length > 0 && !named.includes(first))) continue;
+    if (end !== undefined && unfinished.includes(first)) damaged.push({ first, end });
+    if (end === undefined || unfinished.includes(first) || (files.length > 0 && !named.includes(first)))
+      continue;
     progress.show(`reading segment ${i + 1} of ${firsts.length - 1}`);
     await scanSegment(folder, first, false).catch((error: unknown) => {
       if (!(error instanceof JournalError && error.code === 'corrupt')) throw error;
@@ -92,8 +95,8 @@ async function findDamaged(folder: string, files: readonly string[]): Promise<re
   throw new Failure('No damage was found in a closed segment. The last segment cannot be repaired.');
 }
 
-async function repair(data: string, damaged: readonly Span[], originals: string) {
-  const folder = journalPath(data);
+async function repair(data: string, damaged: readonly Span[]) {
+  const [folder, originals] = [journalPath(data), join(data, UNFINISHED)];
   const node = (await readFile(nodePath(data), 'utf8')).trim();
   const encode = createEncoder(node);
   const event = (name: string, facts: JsonObject, time = Date.now()) =>
@@ -103,26 +106,25 @@ async function repair(data: string, damaged: readonly Span[], originals: string)
   if (record === undefined || damaged.some(({ first, end }) => first < record.first || end > record.size))
     throw new Failure('The log’s tree does not cover the damaged entries yet, so they cannot be repaired.');
   const tree = await TileTree.open(headOf(record), record.first, log.readTile);
-  await mkdir(originals, { mode: 0o700 });
+  await mkdir(originals, { mode: 0o700, recursive: true });
   await syncFolder(data);
   const repairs = await Array.fromAsync(damaged, async ({ first, end }) => {
     const keep = async (kind: FileKind): Promise<Buffer> => {
-      const path = segmentPath(folder, first, kind);
-      const bytes = existsSync(path) ? await readFile(path) : Buffer.alloc(0);
+      const read = (from: string) => readFile(segmentPath(from, first, kind)).catch(ignoreMissing);
+      const [bytes = Buffer.alloc(0), original] = [await read(folder), await read(originals)];
+      if (original !== undefined) return Buffer.concat([bytes, original]);
       await replaceFileDurably(segmentPath(originals, first, kind), bytes, 0o600);
       return bytes;
     };
     const leaves: string[] = [];
     for (let index = first; index < end; index++) leaves.push((await tree.leaf(index)).toString('hex'));
     const segment = { first, leaves, bytes: { log: await keep('log'), bodies: await keep('bodies') } };
-    return {
-      first,
-      ...(await repairSegment(folder, segment, (time, leaf) => event(ENTRY_LOST, { leaf }, time))),
-    };
+    const lostEntries = await repairSegment(folder, segment, (time, facts) => event(ENTRY_LOST, facts, time));
+    return { first, lostEntries };
   });
   const journal = await openJournal(folder, { node, segmentBytes: Infinity });
-  await Promise.all(repairs.map((facts) => journal.append(event('JournalRepaired', facts)))).finally(() =>
+  await Promise.all(repairs.map((facts) => journal.append(event(JOURNAL_REPAIRED, facts)))).finally(() =>
     journal.close(),
   );
-  return repairs;
+  return repairs.map(({ first, lostEntries }) => ({ First: first, LostEntries: lostEntries }));
 }

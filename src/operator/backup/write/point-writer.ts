@@ -27,7 +27,7 @@ import { ContentWriter } from './content.ts';
 import { EarlierRanges } from './earlier-ranges.ts';
 import type { BackupSource, Instant } from './source.ts';
 import { closedSegments, writeJournal, writeRows } from './source.ts';
-import { recopySegments, removeStaleSegments } from './stale-segments.ts';
+import { recopySegments, removeStaleSegments, wasRepairedAfter } from './stale-segments.ts';
 
 /** How long a point waits for its content. */
 const CONTENT_WAIT_MS = 1000;
@@ -208,6 +208,7 @@ export class PointWriter {
     let known = this.#headOfThisSeal()?.clusters ?? [];
     const record =
       source.domain.inForce.sealGeneration > 1 ? await getRotationRecord(source.rows) : undefined;
+    const isRepaired = this.#isFirstWrite && (await wasRepairedAfter(source.journal, this.head?.summary));
     for (let cuts = 1; ; cuts++) {
       const passwords = source.passwordChanges();
       const time = source.clock.now();
@@ -230,6 +231,7 @@ export class PointWriter {
           ...instant,
           point: {
             ...this.#describe(instant),
+            ...(isRepaired && { hasChanges: false }),
             ...(record && { rotations: record.proofs }),
             number,
             time,

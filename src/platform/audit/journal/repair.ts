@@ -19,33 +19,36 @@ export interface DamagedSegment {
   readonly leaves: readonly string[];
 }
 
+/** What is left of a lost entry. `envelope` is present if only the body is gone. */
+export type Remains = { readonly leaf: string; readonly envelope?: string };
+
 /**
- * Every entry keeps its index. `placeholder` stands for a lost envelope, and gets the time of a neighbour. It can be
- * repeated after a crash. The caller MUST hold the data folder's lock. Rejects with JournalError if both headers are damaged.
+ * Returns the number of lost entries. Every entry keeps its index: `placeholder` stands for a lost one, and gets the time
+ * of a neighbour. The caller MUST hold the data folder's lock. Rejects with JournalError if both headers are damaged.
  */
 export async function repairSegment(
   folder: string,
   segment: DamagedSegment,
-  placeholder: (time: number | undefined, leaf: string) => EncodedEvent,
-) {
+  placeholder: (time: number | undefined, remains: Remains) => EncodedEvent,
+): Promise<number> {
   const { first, bytes, leaves } = segment;
   const header = findHeader(folder, segment);
   const envelopes = findFrames(bytes.log, ENVELOPE_AT, LEAF_SIZE, new Set(leaves));
   const bodies = findFrames(bytes.bodies, SALT_SIZE, 0, new Set(envelopes.values().map(bodyHash)));
-  const lost = { lostEntries: 0, lostBodies: 0 };
+  let lost = 0;
   const batch = new Batch();
   let [neighbour] = envelopes.values();
   for (const leaf of leaves) {
     const frame = envelopes.get(leaf);
     neighbour = frame ?? neighbour;
-    if (frame === undefined) {
-      lost.lostEntries += 1;
-      batch.addStored(placeholder(neighbour && entryTime({ envelope: envelopeOf(neighbour) }), leaf));
-      continue;
+    const [envelope, body] = frame ? [envelopeOf(frame), bodies.get(bodyHash(frame))?.payload] : [];
+    // An erased body would need no approval, but would fail its tenant's check for good, and could prevent a start.
+    if (envelope && body) void batch.add({ id: eventId(envelope), envelope, body });
+    else {
+      lost += 1;
+      const time = neighbour && entryTime({ envelope: envelopeOf(neighbour) });
+      void batch.add(placeholder(time, { leaf, ...(envelope && { envelope: envelope.toString() }) }));
     }
-    const body = bodies.get(bodyHash(frame))?.payload ?? Buffer.alloc(0);
-    if (body.length === 0) lost.lostBodies += 1;
-    batch.addStored({ id: eventId(envelopeOf(frame)), envelope: envelopeOf(frame), body });
   }
   for (const cache of ['idx', 'accounts'] as const)
     await rm(segmentPath(folder, first, cache), { force: true });
@@ -63,10 +66,12 @@ const envelopeOf = ({ payload }: Frame): Buffer => payload.subarray(ENVELOPE_AT)
 function findHeader(folder: string, { first, bytes }: DamagedSegment) {
   const decode = (kind: FileKind) => decodeSegmentHeader(kind, bytes[kind], segmentPath(folder, first, kind));
   try {
-    return decode('log');
+    const header = decode('log');
+    if (header.first === first) return header;
   } catch {
-    return decode('bodies');
+    // The other file has the same header.
   }
+  return { ...decode('bodies'), first };
 }
 
 const OPENING_BRACE = 0x7b;

@@ -8,7 +8,7 @@ import { type Clock, systemClock } from '../../../core/clock.ts';
 import type { JsonObject } from '../../../core/json.ts';
 import { TlogError } from '../../../core/tlog/merkle.ts';
 import { isOwnerCopy, type JournalEntry, type ServerJournal } from '../contract.ts';
-import { type EntryFacts, entryFacts, entryTime, leafHash } from '../entry.ts';
+import { type EntryFacts, entryFacts, entryTime, isLostEntry, leafHash } from '../entry.ts';
 import type { FileJournal } from '../journal/journal.ts';
 import { JOURNAL_TAMPERED } from '../lockholm-event.ts';
 import { type AccessKeyUse, AccessKeyUsesView } from './access-key-uses.ts';
@@ -204,6 +204,8 @@ export class JournalViews {
     for await (const entry of journal.read(this.#applied)) {
       const facts = entryFacts(entry);
       if (row === undefined && facts.name === 'JournalCutShort') this.#receipts.recordGap(facts.time);
+      // The time of a lost entry is not known, but the next entry is later.
+      if (this.#last && isLostEntry(this.#last)) this.#receipts.recordGap(facts.time);
       // After a clean stop no key use is left to apply, so the counts of all keys need not be read.
       if (needsCounts && facts.uses.length > 0) {
         needsCounts = false;
