@@ -21,7 +21,7 @@ import { readJournalFiles } from '../../src/platform/audit/journal/read-files.ts
 import { segmentsAmong } from '../../src/platform/audit/journal/segment-file.ts';
 import { inThisProcess, lockholm, type Outcome } from '../support/command-line.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../support/documents.ts';
-import { createRootKey, startNodes, type TestNodes } from '../support/nodes.ts';
+import { createRootKey } from '../support/nodes.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startProcess, type TestServer } from '../support/server.ts';
 
@@ -93,7 +93,7 @@ test('a repair loses only the damaged entries and hides none, and the server, it
   assert.match(await audit(1, 'repair', '--yes'), /does not cover/);
   for (const file of beyondTree) rmSync(file);
 
-  // A file that cannot be read is not taken for a lost one.
+  // An unreadable file does not count as lost.
   renameSync(bodies, path('bodies'));
   symlinkSync(bodies, bodies);
   assert.match(await audit(1, 'repair', '--yes'), /symbolic links/);

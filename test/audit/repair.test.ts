@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { ENTRY_LOST, leafHash } from '../../src/platform/audit/entry.ts';
@@ -8,7 +8,7 @@ import { parseFrame, setWriteNumber } from '../../src/platform/audit/journal/fra
 import { openJournal } from '../../src/platform/audit/journal/journal.ts';
 import { readJournalFiles } from '../../src/platform/audit/journal/read-files.ts';
 import { repairSegment } from '../../src/platform/audit/journal/repair.ts';
-import { segmentPath, segmentsAmong } from '../../src/platform/audit/journal/segment-file.ts';
+import { HEADER_SIZE, segmentPath, segmentsAmong } from '../../src/platform/audit/journal/segment-file.ts';
 import { ISSUED, UNKNOWN_HOLDER } from '../../src/platform/audit/views/receipts.ts';
 import vectors from '../vectors/journal-segments.json' with { type: 'json' };
 import { collect, event, NODE, temporaryFolder } from './sample.ts';
@@ -28,14 +28,15 @@ for (const [version, files] of Object.entries(vectors.versions))
       readFileSync(segmentPath(folder, 0, 'log')),
       readFileSync(segmentPath(folder, 0, 'bodies')),
     ];
-    // A misdirected write has left the header of another segment, and has reached into the first record.
-    readFileSync(segmentPath(folder, end, 'log')).copy(log, 0, 0, 240);
-    log.fill(0, 230, 240);
+    // A misdirected write has left the header of another segment, and a length that includes the second record.
+    readFileSync(segmentPath(folder, end, 'log')).copy(log, 0, 0, HEADER_SIZE);
+    log.writeUInt32BE(log.readUInt32BE(HEADER_SIZE) + 100, HEADER_SIZE);
     const placeholder = event(LOST);
     assert.equal(
       await repairSegment(folder, { first: 0, leaves, bytes: { log, bodies } }, () => placeholder),
       1,
     );
+    assert.ok(!existsSync(segmentPath(folder, 0, 'idx')));
     const journal = await openJournal(folder, { node: NODE });
     t.after(() => journal.close());
     const [first, ...others] = await collect(journal.read(0));

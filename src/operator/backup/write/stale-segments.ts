@@ -1,9 +1,8 @@
 /** Keeps the journal of a lost server out of its successor's snapshots. Segments are named only by their first index. */
 
-
-import { changedPoints } from '../errors.ts';
 import { JournalError, type ServerJournal } from '../../../platform/audit/contract.ts';
 import { JOURNAL_REPAIRED, parseEnvelope } from '../../../platform/audit/entry.ts';
+import { changedPoints } from '../errors.ts';
 import type { Archive } from '../repository/archive.ts';
 import { storedCopies } from '../repository/copies.ts';
 import type { Point } from '../repository/point.ts';

@@ -54,7 +54,7 @@ export async function repairSegment(
     await rm(segmentPath(folder, first, cache), { force: true });
   for (const kind of ['bodies', 'log'] as const) {
     const records = batch.chunk[kind];
-    if (header.version > 1) setWriteNumber(records, 0);
+    setWriteNumber(records, 0);
     const content = Buffer.concat([encodeSegmentHeader(kind, header), records]);
     await replaceFileDurably(segmentPath(folder, first, kind), content, 0o600);
   }
