@@ -39,6 +39,8 @@ export interface RepositoryAccess extends Omit<WritableRepository, 'remove'> {
   removePointsBefore(kept: Point): Promise<void>;
   /** The name of a copy can be needed again, as when a block returns. So it is first listed for later writers. */
   removeCopies(names: readonly string[], checks: RemovalChecks): Promise<void>;
+  /** Makes the next copy read the lists of unfinished removals again. It MUST NOT overlap with `removeCopies`. */
+  rereadRemovals(): void;
 }
 
 interface RemovalChecks {
@@ -124,6 +126,9 @@ export function guardRemovals(access: UnguardedAccess): RepositoryAccess {
       await checks.requireSoleWriter();
       for (let at = 0; at < names.length; at += NAMES_PER_LIST)
         await removeListed(names.slice(at, at + NAMES_PER_LIST), checks);
+    },
+    rereadRemovals() {
+      loading = undefined;
     },
   };
 }

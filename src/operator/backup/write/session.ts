@@ -134,6 +134,8 @@ export async function openSession(
   const provider = parts.bucket && { provider: new URL(parts.bucket.settings.endpoint).host };
   let snapshots = await listSnapshots(repository, source);
   let hasLostContent = false;
+  // Until this server's first point, the one that it replaces may still prune the copies which that point needs.
+  let isSuccessor = head !== undefined && head.summary.timeline !== source.timeline();
   const announce = (point: Point): Promise<void> =>
     updateBackup(source.rows, id, (known) => {
       const { seal = 1 } = writer.head?.summary ?? {};
@@ -187,7 +189,10 @@ export async function openSession(
 
     probe: () => repository.probe(),
 
-    /** Takes a snapshot if one is due, and prunes by retention. With `now`, only a new snapshot is kept. */
+    /**
+     * Takes a snapshot if one is due, and prunes by retention. With `now`, only a new snapshot is kept. The writer MUST
+     * have written a point.
+     */
     async maintain(writePoint: (withSnapshot: boolean) => Promise<void>, now: boolean): Promise<void> {
       await writer.copied();
       snapshots = await listSnapshots(repository, source);
@@ -199,8 +204,13 @@ export async function openSession(
       const time = source.clock.now();
       const last = snapshots.at(-1);
       const interval = last?.lost === 0 && !hasLostContent ? DAY_MS : RETRY_SNAPSHOT_MS;
+      if (isSuccessor) repository.rereadRemovals();
       const isDue =
-        now || last === undefined || (await hasGapAfter(last)) || Math.abs(time - last.time) >= interval;
+        now ||
+        isSuccessor ||
+        last?.timeline !== source.timeline() ||
+        (await hasGapAfter(last)) ||
+        Math.abs(time - last.time) >= interval;
       const { obsolete, failed: unread } = await source.captures.take(isDue);
       if (obsolete.length > 0) {
         await writePoint(false);
@@ -211,6 +221,7 @@ export async function openSession(
         hasLostContent = false;
         await writePoint(true);
         await writer.copied();
+        isSuccessor = false;
         snapshots = await listSnapshots(repository, source);
       }
       const newest = snapshots.at(-1);
