@@ -13,13 +13,13 @@ import { bodyHash, ENVELOPE_AT, LEAF_SIZE } from './segment-reader.ts';
 
 export interface DamagedSegment {
   readonly first: number;
-  /** What is left of each file. */
+  /** The remaining bytes of each file. */
   readonly bytes: Readonly<Record<FileKind, Buffer>>;
   /** The leaf hashes that the tree has for its entries, in hexadecimal. */
   readonly leaves: readonly string[];
 }
 
-/** What is left of a lost entry. `envelope` is present if only the body is gone. */
+/** The remains of a lost entry. `envelope` is present if only the body is gone. */
 export type Remains = { readonly leaf: string; readonly envelope?: string };
 
 /**
