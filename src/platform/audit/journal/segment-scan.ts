@@ -30,7 +30,7 @@ export interface ScannedSegment {
 export async function scanSegment(folder: string, first: number, last: boolean): Promise<ScannedSegment> {
   const reader = await SegmentReader.open(folder, first);
   try {
-    const found = await readAll(reader);
+    const found = await readAll(reader, last);
     const [log, bodies] = await Promise.all([reader.files.log.stat(), reader.files.bodies.stat()]);
     const end = reader.mark;
     if (!last && (log.size > end.log || bodies.size > end.bodies)) throw reader.damage();
@@ -41,7 +41,7 @@ export async function scanSegment(folder: string, first: number, last: boolean):
   }
 }
 
-async function readAll(reader: SegmentReader) {
+async function readAll(reader: SegmentReader, last: boolean) {
   const chain = chainStart(reader.header);
   const marks: Mark[] = [];
   const leaves = Buffer.alloc(LEAF_SIZE * 1024);
@@ -56,7 +56,8 @@ async function readAll(reader: SegmentReader) {
         chain.update(leaves);
         pending = 0;
       }
-      hasLostEntries ||= isLostEntry(record);
+      // Every start reads the last segment, which is never repaired.
+      hasLostEntries ||= !last && isLostEntry(record);
       lastTime = entryTime(record);
       byAccount.add(record, entryAccount(record), lastTime);
     }
