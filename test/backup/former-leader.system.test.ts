@@ -252,30 +252,36 @@ test('a stale segment is removed under its alias too', async (t) => {
   await check();
 });
 
-test('a promoted server replaces the copies that the former one removes before its first point', async (t) => {
-  const { bringBack, change, open, folder, source, store, check } = await withHistory(t);
-  const name = copyName(RETURNING);
-  await (await open()).save(true);
-  const { promise: frozen, resolve } = Promise.withResolvers<void>();
-  const remove = (each: string) => (each === name ? new Promise<void>(() => resolve()) : folder.remove(each));
-  const former = await open(Infinity, false, { remove });
-  const rows = await openRows(store, source.authenticator);
-  const parts = {
-    source: { ...source, rows, timeline: () => 'promoted' },
-    path: '',
-    days: () => 7,
-    continues: () => former.writer.head?.hash,
-    guard: { check: async () => undefined },
-  };
-  const access = (await open()).pruner.repository;
-  const { writer, maintain } = await openSession(parts, access, assert.ifError);
-  // The successor's first copy reads the lists before the former server has written its own.
-  await access.copy(SEGMENT, null);
-  void former.pruner.prune((await listSnapshots(folder, source)).at(-1) ?? assert.fail(), former.writer);
-  await frozen;
-  await Promise.all([bringBack(), change()]);
-  await writer.write(false);
-  await maintain(async (withSnapshot) => void (await writer.write(withSnapshot)), false);
-  await folder.remove(name);
-  await check();
-});
+for (const course of ['its first point has changes', 'its first point is a snapshot', 'it restarts'])
+  test(`a promoted server replaces the copies that the former one removes, if ${course}`, async (t) => {
+    const { bringBack, change, open, folder, source, store, check } = await withHistory(t);
+    const name = copyName(RETURNING);
+    await (await open()).save(true);
+    const { promise: frozen, resolve } = Promise.withResolvers<void>();
+    const remove = (each: string) =>
+      each === name ? new Promise<void>(() => resolve()) : folder.remove(each);
+    const former = await open(Infinity, false, { remove });
+    const rows = await openRows(store, source.authenticator);
+    const parts = {
+      source: { ...source, rows, timeline: () => 'promoted' },
+      path: '',
+      days: () => 7,
+      continues: () => former.writer.head?.hash,
+      guard: { check: async () => undefined },
+    };
+    const access = (await open()).pruner.repository;
+    const first = await openSession(parts, access, assert.ifError);
+    // The successor's first copy reads the lists before the former server has written its own.
+    await access.copy(SEGMENT, null);
+    void former.pruner.prune((await listSnapshots(folder, source)).at(-1) ?? assert.fail(), former.writer);
+    await frozen;
+    await Promise.all([bringBack(), change()]);
+    await first.writer.write(course.endsWith('snapshot'));
+    await first.writer.copied();
+    const { writer, maintain } = course.endsWith('restarts')
+      ? await openSession(parts, (await open()).pruner.repository, assert.ifError)
+      : first;
+    await maintain(async (withSnapshot) => void (await writer.write(withSnapshot)), false);
+    await folder.remove(name);
+    await check();
+  });
