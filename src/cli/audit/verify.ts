@@ -78,7 +78,7 @@ async function verifyAsOperator(options: VerifyOptions) {
     const { note, key, ...result } = await verifyLog(options.data, given ?? saved?.key, saved, witnesses);
     const gone = result.Removed + result.ErasedBodies + result.Lost;
     if (options.all && gone > 0)
-      throw new TlogError('mismatch', `${gone} entries were removed, or their bodies erased`);
+      throw new TlogError('mismatch', `${gone} entries were removed or lost, or their bodies erased`);
     await save(State, key, note);
     return { ...result, Key: key.text, State };
   } catch (error) {
