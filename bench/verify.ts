@@ -3,9 +3,9 @@
  * Usage: npm run bench:verify -- [ENTRIES]. Fails if a million entries need 30 s, or if the command needs 300 MiB.
  */
 import { spawnSync } from 'node:child_process';
-import { ServerTree } from '../src/operator/tree/tree.ts';
+import { Leaves } from '../src/log/tree/leaves.ts';
+import { ServerTree } from '../src/log/tree/tree.ts';
 import { lockholmEvent } from '../src/platform/audit/lockholm-event.ts';
-import { Leaves } from '../src/platform/audit/tree/leaves.ts';
 import { engineAuthenticator } from '../src/platform/database/engine-authenticator.ts';
 import { openRows } from '../src/platform/database/rows.ts';
 import { ACCOUNT, REGION, startLoneNode } from '../test/operator/node.ts';

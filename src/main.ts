@@ -8,7 +8,7 @@ import { registerVersion } from './cli/version.ts';
 /** The entry point of the `lockholm` command. */
 import { assertDefined } from './core/ids.ts';
 import { findUntrustedPart } from './core/trusted-path.ts';
-import { backupBucket } from './server/settings/backup.ts';
+import { backupBucket } from './settings/backup.ts';
 import {
   IN_MEMORY,
   loadSettings,
@@ -16,7 +16,7 @@ import {
   type Settings,
   SettingsError,
   settingRows,
-} from './server/settings/settings.ts';
+} from './settings/settings.ts';
 
 const { argv, env } = process;
 // Node would open its debugger at this signal, on a port that is open to every user of the machine.
@@ -115,7 +115,7 @@ const commands = new Map<string, (program: Command) => Promise<void>>([
         store: settingsFor,
         bucket: (given, backup) => assertDefined(backupBucket(settingsFor({ ...given, backup })), 'bucket'),
         key: async (given, findShares) =>
-          (await import('./server/seal/backup-key.ts')).openBackupKey(settingsFor(given), findShares),
+          (await import('./seal/supervisor/backup-key.ts')).openBackupKey(settingsFor(given), findShares),
       }),
   ],
   [
@@ -123,7 +123,7 @@ const commands = new Map<string, (program: Command) => Promise<void>>([
     async (program) =>
       (await import('./cli/seal.ts')).registerSeal(program, async (given) => {
         const settings = serverSettingsFor(given);
-        await (await import('./server/seal/create.ts')).createSeal(settings);
+        await (await import('./seal/supervisor/create.ts')).createSeal(settings);
         return settings.seal;
       }),
   ],

@@ -7,7 +7,7 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import type { Command } from 'commander';
 import { type AwsCredentials, credentialsIn, parseSection } from '../platform/bucket/aws-files.ts';
-import { readFileIfExists } from '../platform/database/durable-file.ts';
+import { readFileIfExists } from '../platform/files/durable-file.ts';
 import { Failure } from './failure.ts';
 
 export interface ProfileOptions {

@@ -1,7 +1,7 @@
 /** Writes new access keys to a credentials file, or shows them once. */
 import { resolve } from 'node:path';
-import { configSection, credentialsSection, s3ControlSection } from '../operator/aws-files.ts';
-import type { AccessKeySecret } from '../operator/operations/access-key-secret.ts';
+import type { AccessKeySecret } from '../operator/accounts/access-key-secret.ts';
+import { configSection, credentialsSection, s3ControlSection } from '../operator/accounts/aws-files.ts';
 import { Failure } from './failure.ts';
 import { print, printJson, quoteForShell } from './output.ts';
 import {

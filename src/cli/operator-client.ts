@@ -1,8 +1,8 @@
 /** Sends the calls of commands to a running server, over the operator's socket in its data folder. */
 import { stat } from 'node:fs/promises';
 import { type IncomingMessage, request } from 'node:http';
-import { type SealState, waitingFor } from '../operator/seal/state.ts';
 import { findOperatorSocket } from '../operator/socket.ts';
+import { type SealState, waitingFor } from '../seal/state.ts';
 import { Failure } from './failure.ts';
 import { quoteForShell } from './output.ts';
 

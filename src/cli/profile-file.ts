@@ -3,8 +3,13 @@
  */
 import { access, constants, open, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { credentialsSection, hasProfile, isProfileName, type ProfileKey } from '../operator/aws-files.ts';
-import { readFileIfExists } from '../platform/database/durable-file.ts';
+import {
+  credentialsSection,
+  hasProfile,
+  isProfileName,
+  type ProfileKey,
+} from '../operator/accounts/aws-files.ts';
+import { readFileIfExists } from '../platform/files/durable-file.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
 import { quoteForShell } from './output.ts';
 

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { CheckedRows } from '../operator/operations/refused-rows.ts';
+import type { CheckedRows } from '../log/operations/refused-rows.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from './custodians/request.ts';
 import { Failure } from './failure.ts';
 import { callOperator } from './operator-client.ts';

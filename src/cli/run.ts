@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { parseSignedFile } from '../operator/custodians/documents.ts';
-import type { SealState } from '../operator/seal/state.ts';
 import { needsReview } from '../platform/service/custodians/actions.ts';
+import type { SealState } from '../seal/state.ts';
 import { readText } from './custodians/files.ts';
 import { callOperator } from './operator-client.ts';
 import { showProduction } from './orders/archive.ts';

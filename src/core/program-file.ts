@@ -15,9 +15,9 @@ export const programs = [
   'hsm-host/broker/main',
   'volume-host/main',
   'server/front',
-  'server/seal/device-main',
+  'seal/supervisor/device-main',
   'services/s3/content/body-worker',
-  'operator/backup/repository/main',
+  'backup/repository/main',
   'platform/database/sqlite/worker',
 ] as const;
 

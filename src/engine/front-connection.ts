@@ -1,12 +1,12 @@
 /** The engine's end of a socket pair with a front: reads requests, runs the lane's handlers and sends replies. */
 import type { Socket } from 'node:net';
+import { type Field, FrameError, type Reader, text, u8 } from '../wire/codec.ts';
+import { FrameSocket } from '../wire/frame-socket.ts';
+import { ERROR_CODE } from '../wire/frames.ts';
+import { errorOrigin, type Log } from '../wire/process-log.ts';
 import type { Domain } from './domain.ts';
 import type { Handlers } from './lanes/lane.ts';
-import { type Field, FrameError, type Reader, text, u8 } from './protocol/codec.ts';
-import { FrameSocket } from './protocol/frame-socket.ts';
-import { ERROR_CODE } from './protocol/frames.ts';
 import { type Lane, lanes } from './protocol/ipc.ts';
-import { errorOrigin, type Log } from './protocol/log.ts';
 import { EngineError, engineErrorCodes, type MessageName, messages } from './protocol/messages.ts';
 import { Session } from './session.ts';
 

@@ -4,6 +4,8 @@
  */
 import { closeSync } from 'node:fs';
 import type { Socket } from 'node:net';
+import { exitWithParent } from '../wire/parent.ts';
+import { createLog } from '../wire/process-log.ts';
 import { rsaKeyPairPool } from './algorithms/rsa/key-pair-pool.ts';
 import { Domain } from './domain.ts';
 import { helloHandler, routesOf, serveFront } from './front-connection.ts';
@@ -12,8 +14,6 @@ import { slowLane } from './lanes/slow.ts';
 import { OpenedTokens } from './opened-tokens.ts';
 import { PeerConnection } from './peer-connection.ts';
 import { FATAL_EXIT, type FromEngine, type Lane, lanes, type ToEngine } from './protocol/ipc.ts';
-import { createLog } from './protocol/log.ts';
-import { exitWithParent } from './protocol/parent.ts';
 import { readRootKeys } from './seal/root-keys.ts';
 
 /** A parsed key pair takes about ten times the memory of a symmetric key. */

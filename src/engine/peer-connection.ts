@@ -1,9 +1,9 @@
 /** The engine's end of the socket pair with the other engine (protocol/peer.ts). */
 import type { Socket } from 'node:net';
+import { type FieldType, FrameError, type Reader } from '../wire/codec.ts';
+import { FrameSocket } from '../wire/frame-socket.ts';
+import { errorOrigin, type Log } from '../wire/process-log.ts';
 import type { Domain } from './domain.ts';
-import { type FieldType, FrameError, type Reader } from './protocol/codec.ts';
-import { FrameSocket } from './protocol/frame-socket.ts';
-import { errorOrigin, type Log } from './protocol/log.ts';
 import { EngineError } from './protocol/messages.ts';
 import { peerMessages } from './protocol/peer.ts';
 

@@ -5,9 +5,9 @@
 import type { Readable, Writable } from 'node:stream';
 import { messageOf } from '../core/errors.ts';
 import { TaskQueue } from '../core/task-queue.ts';
-import { FrameError, Reader, Writer } from '../engine/protocol/codec.ts';
 import { HsmError, pkcs11Results } from '../hsm/protocol/errors.ts';
 import { results } from '../pkcs11/constants.ts';
+import { FrameError, Reader, Writer } from '../wire/codec.ts';
 import { Application } from './application.ts';
 import type { Cluster } from './cluster.ts';
 import { CallError, type ResultName } from './errors.ts';

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import type { HostLink } from '../hsm/client/host-link.ts';
 import { HsmError } from '../hsm/protocol/errors.ts';
 import { modes } from '../hsm/protocol/values.ts';
-import { syncFolder } from '../platform/database/durable-file.ts';
+import { syncFolder } from '../platform/files/durable-file.ts';
 import { hsmBackupsPath } from './files.ts';
 import { writeHsmFile } from './rollback-marks.ts';
 

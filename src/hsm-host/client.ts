@@ -1,9 +1,9 @@
 /** A node's connection with one host of HSMs, and the status that the host last reported of each HSM. */
 import type { Socket } from 'node:net';
-import type { FieldType } from '../engine/protocol/codec.ts';
 import { HsmError } from '../hsm/protocol/errors.ts';
 import { Link, routesOf } from '../hsm/protocol/link.ts';
-import type { Term } from '../platform/database/leader.ts';
+import type { Term } from '../platform/jobs/leader.ts';
+import type { FieldType } from '../wire/codec.ts';
 import type { Commits } from './last-commit.ts';
 import { type HsmStatus, type PeerRoute, toFront, toHost } from './messages.ts';
 

@@ -7,13 +7,13 @@ import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { programFile } from '../core/program-file.ts';
 import { FATAL_EXIT } from '../engine/protocol/ipc.ts';
-import type { Log } from '../engine/protocol/log.ts';
 import type { SealKeys } from '../engine/seal/document.ts';
 import { hostSecretOf } from '../engine/seal/host-secret.ts';
 import type { BackoffOptions } from '../platform/processes/backoff.ts';
 import { Child } from '../platform/processes/child.ts';
 import { killHung, type Liveness } from '../platform/processes/liveness.ts';
 import { makePair } from '../platform/processes/socket-pair.ts';
+import type { Log } from '../wire/process-log.ts';
 import type { OwnMachine } from './host.ts';
 import type { FromHsmHost, ToHsmHost } from './ipc.ts';
 

@@ -2,10 +2,10 @@
 
 import type { Socket } from 'node:net';
 import { TaskQueue } from '../core/task-queue.ts';
-import { errorOrigin, type Log } from '../engine/protocol/log.ts';
 import { HsmError } from '../hsm/protocol/errors.ts';
 import { Link, type Route, routesOf } from '../hsm/protocol/link.ts';
 import { modes } from '../hsm/protocol/values.ts';
+import { errorOrigin, type Log } from '../wire/process-log.ts';
 import { BackupFiles } from './backup-files.ts';
 import { BrokerProcess } from './broker/process.ts';
 import type { Device } from './devices.ts';

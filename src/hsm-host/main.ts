@@ -5,8 +5,8 @@
  */
 import type { Socket } from 'node:net';
 import { FATAL_EXIT } from '../engine/protocol/ipc.ts';
-import { createLog, errorOrigin } from '../engine/protocol/log.ts';
-import { exitWithParent } from '../engine/protocol/parent.ts';
+import { exitWithParent } from '../wire/parent.ts';
+import { createLog, errorOrigin } from '../wire/process-log.ts';
 import { Host, type OwnMachine } from './host.ts';
 import type { FromHsmHost, ToHsmHost } from './ipc.ts';
 

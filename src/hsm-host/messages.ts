@@ -3,6 +3,10 @@
  * and processes, but the list of HSMs is in the server's database, so the server repeats its `run` requests on each new
  * connection. No message contains key material in the clear.
  */
+
+import { auditHead, exportList, unwrappedList } from '../hsm/protocol/host-messages.ts';
+import { define, empty } from '../hsm/protocol/link.ts';
+import { isNetwork } from '../platform/api/http/trusted-proxies.ts';
 import {
   bytes,
   type Field,
@@ -16,10 +20,7 @@ import {
   u8,
   u32,
   u64,
-} from '../engine/protocol/codec.ts';
-import { auditHead, exportList, unwrappedList } from '../hsm/protocol/host-messages.ts';
-import { define, empty } from '../hsm/protocol/link.ts';
-import { isNetwork } from '../platform/api/http/trusted-proxies.ts';
+} from '../wire/codec.ts';
 
 /**
  * The host uses ids as names of files and folders, so it verifies them: the server may be on another machine, and

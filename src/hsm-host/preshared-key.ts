@@ -9,7 +9,7 @@ import { open } from 'node:fs/promises';
 import { connect, type PSKCallbackNegotation, type TLSSocket, type TlsOptions } from 'node:tls';
 import { deriveBlocks } from '../core/kdf.ts';
 import type { HsmAddress } from '../hsm/client/connection.ts';
-import { replaceFileDurably } from '../platform/database/durable-file.ts';
+import { replaceFileDurably } from '../platform/files/durable-file.ts';
 
 /** These values tell the two kinds of host apart, so that neither a key file nor an address fits the other. */
 export interface HostKind {

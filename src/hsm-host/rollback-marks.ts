@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import { TaskQueue } from '../core/task-queue.ts';
 import type { Mark } from '../hsm/client/host-link.ts';
 import { diskFull } from '../hsm/protocol/errors.ts';
-import { isDiskFull } from '../platform/database/disk-space.ts';
-import { replaceFileDurably, syncFolder } from '../platform/database/durable-file.ts';
+import { isDiskFull } from '../platform/files/disk-space.ts';
+import { replaceFileDurably, syncFolder } from '../platform/files/durable-file.ts';
 import { hsmMarksPath } from './files.ts';
 
 export interface StoredMark extends Mark {

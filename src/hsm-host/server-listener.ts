@@ -2,8 +2,8 @@
 import { constants } from 'node:crypto';
 import type { AddressInfo, Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
-import type { Log } from '../engine/protocol/log.ts';
 import type { HsmAddress } from '../hsm/client/connection.ts';
+import type { Log } from '../wire/process-log.ts';
 import { EXCHANGE_PREFIX, type LastCommit } from './last-commit.ts';
 import {
   type HostKind,

@@ -6,7 +6,7 @@ import { createSecretKey, type KeyObject } from 'node:crypto';
 import { closeSync, readSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { FATAL_EXIT } from '../engine/protocol/ipc.ts';
-import { createLog, errorOrigin, type Log } from '../engine/protocol/log.ts';
+import { createLog, errorOrigin, type Log } from '../wire/process-log.ts';
 import { ClientConnections } from './client-connections.ts';
 import { approveByHost, removeMember } from './operations/cluster.ts';
 import { HsmError } from './protocol/errors.ts';

@@ -1,7 +1,7 @@
 /** One HSM: the requests of host and clients that take it from one state to the next (lifecycle.ts). */
 import type { KeyObject } from 'node:crypto';
 import type { Socket } from 'node:net';
-import type { Log } from '../engine/protocol/log.ts';
+import type { Log } from '../wire/process-log.ts';
 import { openBackup, type SealedBackup } from './backup/backup.ts';
 import { BackupTransfer } from './backup/transfer.ts';
 import {

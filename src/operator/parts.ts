@@ -1,20 +1,20 @@
 /** The parts of the server that the operator's operations use. */
 
+import type { BackupStatus } from '../backup/status.ts';
 import type { Clock } from '../core/clock.ts';
 import type { Declared } from '../custody/declarations.ts';
 import type { Engine } from '../engine/protocol/messages.ts';
+import type { ServerTree } from '../log/tree/tree.ts';
 import type { Journal } from '../platform/audit/contract.ts';
-import type { ClockGuard } from '../platform/database/clock-guard.ts';
-import type { FreeSpace } from '../platform/database/disk-space.ts';
-import type { Election } from '../platform/database/election.ts';
-import type { JobRunner } from '../platform/database/job-runner.ts';
+import type { FreeSpace } from '../platform/files/disk-space.ts';
+import type { ClockGuard } from '../platform/jobs/clock-guard.ts';
+import type { Election } from '../platform/jobs/election.ts';
+import type { JobRunner } from '../platform/jobs/job-runner.ts';
+import type { CallSeal } from '../seal/state.ts';
 import type { HsmStatus } from '../services/cloudhsm/index.ts';
-import type { BackupStatus } from './backup/status.ts';
 import type { GateParts } from './custodians/gate.ts';
 import type { EngineState } from './engine-watch.ts';
 import type { Problem } from './monitoring/problems.ts';
-import type { CallSeal } from './seal/state.ts';
-import type { ServerTree } from './tree/tree.ts';
 
 export interface OperatorParts extends GateParts {
   readonly engine: Engine;

@@ -6,17 +6,17 @@
 import type { Operation, Service } from '../core/call.ts';
 import { OPERATOR_SERVICE } from '../platform/auth/authorizer.ts';
 import type { OperatorOperation } from '../platform/service/operator/operation.ts';
+import { announceRootRecipient } from './accounts/announce-root-recipient.ts';
+import { createAccessKey } from './accounts/create-access-key.ts';
+import { createAccount } from './accounts/create-account.ts';
+import { listAccessKeys } from './accounts/list-access-keys.ts';
+import { listAccounts } from './accounts/list-accounts.ts';
+import { updateAccessKey } from './accounts/update-access-key.ts';
 import { enforceApproval } from './custodians/gate.ts';
+import { describeCustodians } from './custodians/operations/describe-custodians.ts';
+import { reviewAction } from './custodians/operations/review-action.ts';
 import { acknowledgeClock } from './operations/acknowledge-clock.ts';
-import { announceRootRecipient } from './operations/announce-root-recipient.ts';
-import { createAccessKey } from './operations/create-access-key.ts';
-import { createAccount } from './operations/create-account.ts';
-import { describeCustodians } from './operations/describe-custodians.ts';
 import { getStatus } from './operations/get-status.ts';
-import { listAccessKeys } from './operations/list-access-keys.ts';
-import { listAccounts } from './operations/list-accounts.ts';
-import { reviewAction } from './operations/review-action.ts';
-import { updateAccessKey } from './operations/update-access-key.ts';
 import type { OperatorParts } from './parts.ts';
 
 export const OPERATOR_EVENTS = 'lockholm';

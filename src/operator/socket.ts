@@ -5,7 +5,7 @@
 import { chmod, lstat, mkdtemp, rename, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { readFileIfExists, replaceFileDurably } from '../platform/database/durable-file.ts';
+import { readFileIfExists, replaceFileDurably } from '../platform/files/durable-file.ts';
 
 /** sizeof(sun_path) - 1 on Linux and macOS. */
 const MAX_PATH = process.platform === 'darwin' ? 103 : 107;

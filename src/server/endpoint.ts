@@ -1,6 +1,6 @@
 /** The address that the server listens on: how clients reach it, and why listening fails. */
 import { isIPv6 } from 'node:net';
-import type { ListenAddress } from './settings/settings.ts';
+import type { ListenAddress } from '../settings/settings.ts';
 
 /** The URL for clients on this machine. A server that listens on every address also has the loopback one. */
 export function localEndpoint(host: string, port: number, scheme: 'http' | 'https' = 'http'): string {

@@ -4,7 +4,6 @@ import type { Socket } from 'node:net';
 import type { Writable } from 'node:stream';
 import { programFile } from '../core/program-file.ts';
 import { FATAL_EXIT, type FromEngine, type Lane, lanes, type ToEngine } from '../engine/protocol/ipc.ts';
-import type { Log } from '../engine/protocol/log.ts';
 import type { SealKeys } from '../engine/seal/document.ts';
 import { encodeRootKeys } from '../engine/seal/root-keys.ts';
 import { type BackoffOptions, defaultBackoff } from '../platform/processes/backoff.ts';
@@ -12,6 +11,7 @@ import { Child, type ChildPlan } from '../platform/processes/child.ts';
 import { killHung, type Liveness, type LivenessTimes } from '../platform/processes/liveness.ts';
 import { engineFlags, startSandboxed } from '../platform/processes/sandbox.ts';
 import { makePair } from '../platform/processes/socket-pair.ts';
+import type { Log } from '../wire/process-log.ts';
 
 export interface EnginesOptions {
   /** Opens the seal. If it throws, the server ends. */

@@ -1,29 +1,29 @@
 /** The front: the process that serves clients. The supervisor starts it and sends it the settings. */
 
+import { BackupError } from '../backup/errors.ts';
 import { ServiceError } from '../core/errors.ts';
 import { JsonLog } from '../core/log.ts';
 import { EngineError } from '../engine/protocol/messages.ts';
-import { BackupError } from '../operator/backup/errors.ts';
-import { DomainError } from '../operator/domain-keys/errors.ts';
 import { InitError } from '../operator/init/error.ts';
+import { TlsError } from '../operator/tls/tls.ts';
 import { JournalError } from '../platform/audit/contract.ts';
 import { BucketError } from '../platform/bucket/errors.ts';
 import { DATABASE_WAIT_MS, StoreError } from '../platform/database/contract.ts';
 import { DataFolderError } from '../platform/database/data-folder.ts';
-import { diskFull, isDiskFull } from '../platform/database/disk-space.ts';
 import { RowError } from '../platform/database/rows-contract.ts';
+import { diskFull, isDiskFull } from '../platform/files/disk-space.ts';
+import { DomainError } from '../seal/domain-keys/errors.ts';
+import { SealClient } from '../seal/rotate-at-start.ts';
+import { LiveSettings } from '../settings/live.ts';
+import { freezeSettings, type Settings } from '../settings/settings.ts';
 import { VolumeClient } from '../volume-host/client.ts';
 import { ListenError } from './endpoint.ts';
 import { EnginePairs } from './front/engines.ts';
 import { Front } from './front/front.ts';
 import { createHsmHosts } from './front/hsm-hosts.ts';
-import { LiveSettings } from './front/live-settings.ts';
 import { isOutage } from './front/outage.ts';
 import { waitForDatabase } from './front/postgres.ts';
-import { SealClient } from './front/seal.ts';
 import { exitWithParent, FATAL_EXIT, listenToSupervisor } from './ipc.ts';
-import { freezeSettings, type Settings } from './settings/settings.ts';
-import { TlsError } from './tls/tls.ts';
 
 /** Errors that a restart does not solve, because the operator must act first. */
 const REFUSALS = [

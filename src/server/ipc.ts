@@ -3,10 +3,10 @@
 import type { Socket } from 'node:net';
 import type { JsonObject } from '../core/json.ts';
 import { type Lane, lanes } from '../engine/protocol/ipc.ts';
-import type { SealReply, SealRequest } from '../operator/seal/state.ts';
+import type { SealReply, SealRequest } from '../seal/state.ts';
 
 export { FATAL_EXIT } from '../engine/protocol/ipc.ts';
-export { exitWithParent } from '../engine/protocol/parent.ts';
+export { exitWithParent } from '../wire/parent.ts';
 
 /**
  * Messages to the front. A new socket replaces any older one to the same process.

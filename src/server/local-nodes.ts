@@ -4,12 +4,12 @@
  */
 import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
-import { createLog } from '../engine/protocol/log.ts';
 import { openDataFolder } from '../platform/database/data-folder.ts';
+import { CONSOLE_ADDRESS } from '../settings/console.ts';
+import type { ListenAddress, Settings } from '../settings/settings.ts';
+import { createLog } from '../wire/process-log.ts';
 import { explainListenError, type ListenError, listenOn } from './endpoint.ts';
 import { listenOnce } from './preflight.ts';
-import { CONSOLE_ADDRESS } from './settings/console.ts';
-import type { ListenAddress, Settings } from './settings/settings.ts';
 import { type Supervisor, type SupervisorOptions, startSupervisor } from './supervisor.ts';
 
 /** The settings in which a node differs from what the operator gave. */

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { readFileIfExists, replaceFileDurably } from '../platform/database/durable-file.ts';
+import { readFileIfExists, replaceFileDurably } from '../platform/files/durable-file.ts';
 
 /** Returns the id by which a server recognizes the data of a host, creating its file if needed. It is not a secret. */
 export async function ensureMachineId(path: string): Promise<string> {

@@ -8,10 +8,10 @@ import { type AddressInfo, createServer, type ListenOptions } from 'node:net';
 import { dirname } from 'node:path';
 import { checkSealFolder, loadSeal } from '../engine/seal/file.ts';
 import { hsmsPath } from '../hsm-host/files.ts';
-import { journalPath, nextSealPath, nodePath, storePath } from '../operator/data-files.ts';
 import { DataFolderError, hasMarkerFile } from '../platform/database/data-folder.ts';
+import { journalPath, nextSealPath, nodePath, storePath } from '../platform/files/data-files.ts';
+import type { Settings } from '../settings/settings.ts';
 import { explainListenError, listenOn } from './endpoint.ts';
-import type { Settings } from './settings/settings.ts';
 
 /** On a first start, checks the seal and the listen address. Rejects with advice for the operator. */
 export async function checkFirstStart({ data, seal, listen }: Settings): Promise<void> {

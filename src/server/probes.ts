@@ -1,8 +1,8 @@
 /** A server's answers while it waits for the operator, before it has its listeners. */
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server } from 'node:http';
+import type { ListenAddress } from '../settings/settings.ts';
 import { explainListenError, listenOn } from './endpoint.ts';
-import type { ListenAddress } from './settings/settings.ts';
 
 export type Reply = readonly [status: number, body: string | object];
 

@@ -8,20 +8,20 @@ import { dirname, join } from 'node:path';
 import type { ServedHsms } from '../cli/hsm-host.ts';
 import type { Stopped } from '../cli/serve.ts';
 import { lockholmVersion } from '../cli/version.ts';
-import { createLog } from '../engine/protocol/log.ts';
 import { createSealFile, loadSeal, openByFile } from '../engine/seal/file.ts';
 import { hsmsPath } from '../hsm-host/files.ts';
 import { HostProcess } from '../hsm-host/host-process.ts';
 import { LastCommit } from '../hsm-host/last-commit.ts';
 import { createPresharedKey, readPresharedKey } from '../hsm-host/preshared-key.ts';
 import { ServerListener } from '../hsm-host/server-listener.ts';
-import { lastCommitPath, storePath } from '../operator/data-files.ts';
 import { DataFolderError, openDataFolder } from '../platform/database/data-folder.ts';
 import { lockDataFolder } from '../platform/database/data-lock.ts';
+import { lastCommitPath, storePath } from '../platform/files/data-files.ts';
 import { defaultBackoff } from '../platform/processes/backoff.ts';
+import type { Settings } from '../settings/settings.ts';
+import { createLog } from '../wire/process-log.ts';
 import { explainListenError, hostAndPort } from './endpoint.ts';
 import { ensureMachineId } from './machine-id.ts';
-import type { Settings } from './settings/settings.ts';
 
 const log = createLog('hsm-machine');
 

@@ -5,22 +5,22 @@ import { join } from 'node:path';
 import { lockholmVersion } from '../cli/version.ts';
 import type { ServedVolumes } from '../cli/volume-host.ts';
 import { messageOf } from '../core/errors.ts';
-import { createLog } from '../engine/protocol/log.ts';
 import { hsmsPath } from '../hsm-host/files.ts';
 import { LastCommit } from '../hsm-host/last-commit.ts';
 import { createPresharedKey, readPresharedKey } from '../hsm-host/preshared-key.ts';
 import { ServerListener } from '../hsm-host/server-listener.ts';
-import { lastCommitPath, storePath } from '../operator/data-files.ts';
 import { DataFolderError, openDataFolder } from '../platform/database/data-folder.ts';
 import { lockDataFolder } from '../platform/database/data-lock.ts';
-import { readFileIfExists, replaceFileDurably } from '../platform/database/durable-file.ts';
+import { lastCommitPath, storePath } from '../platform/files/data-files.ts';
+import { readFileIfExists, replaceFileDurably } from '../platform/files/durable-file.ts';
 import { defaultBackoff } from '../platform/processes/backoff.ts';
+import type { Settings } from '../settings/settings.ts';
+import { volumeAddress } from '../settings/volumes.ts';
 import { VolumeProcess } from '../volume-host/host-process.ts';
 import { hostIdPath, VOLUME_HOST, volumesPath } from '../volume-host/layout.ts';
+import { createLog } from '../wire/process-log.ts';
 import { explainListenError, hostAndPort } from './endpoint.ts';
 import { ensureMachineId } from './machine-id.ts';
-import type { Settings } from './settings/settings.ts';
-import { volumeAddress } from './settings/volumes.ts';
 
 const log = createLog('volume-machine');
 

@@ -11,23 +11,23 @@ import { programFile } from '../core/program-file.ts';
 import { SealError } from '../engine/seal/file.ts';
 import { hsmsPath } from '../hsm-host/files.ts';
 import { readPresharedKey } from '../hsm-host/preshared-key.ts';
-import { nextSealPath } from '../operator/data-files.ts';
+import { authorityPath } from '../operator/tls/authority-files.ts';
 import { type BucketSettings, CREDENTIAL_VARIABLES } from '../platform/bucket/settings.ts';
 import { DataFolderError, openDataFolder } from '../platform/database/data-folder.ts';
 import { lockDataFolder } from '../platform/database/data-lock.ts';
-import { withDiskSpace } from '../platform/database/disk-space.ts';
+import { nextSealPath } from '../platform/files/data-files.ts';
+import { withDiskSpace } from '../platform/files/disk-space.ts';
+import { createSeal } from '../seal/supervisor/create.ts';
+import { ServerSeal } from '../seal/supervisor/server-seal.ts';
+import { backupBucket } from '../settings/backup.ts';
+import { remoteHsmHosts } from '../settings/hsm-hosts.ts';
+import { reloadSettings } from '../settings/reload.ts';
+import type { Settings } from '../settings/settings.ts';
+import { volumeAddress } from '../settings/volumes.ts';
 import { VOLUME_HOST } from '../volume-host/layout.ts';
 import type { Addresses, Reloaded } from './ipc.ts';
 import { type NodePlace, placeNodes, superviseNodes } from './local-nodes.ts';
 import { checkFirstStart, checkNodeStart, requireWholeFolder } from './preflight.ts';
-import { createSeal } from './seal/create.ts';
-import { ServerSeal } from './seal/server-seal.ts';
-import { backupBucket } from './settings/backup.ts';
-import { remoteHsmHosts } from './settings/hsm-hosts.ts';
-import { reloadSettings } from './settings/reload.ts';
-import type { Settings } from './settings/settings.ts';
-import { volumeAddress } from './settings/volumes.ts';
-import { authorityPath } from './tls/authority-files.ts';
 
 const { NODE_COMPILE_CACHE, NODE_EXTRA_CA_CERTS } = process.env;
 const frontEnvironment = {
@@ -139,7 +139,7 @@ async function unseal(seal: ServerSeal, settings: Settings): Promise<boolean> {
   process.on('SIGTERM', stop).on('SIGINT', stop).on('SIGHUP', onHangup);
   stopWithParent(stop);
   try {
-    const { waitUntilOpen } = await import('./seal/sealed.ts');
+    const { waitUntilOpen } = await import('./sealed.ts');
     await waitUntilOpen(seal, settings, stopping.signal);
     return !stopping.signal.aborted;
   } finally {

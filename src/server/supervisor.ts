@@ -8,16 +8,16 @@ import { isatty } from 'node:tty';
 import { messageOf } from '../core/errors.ts';
 import type { JsonObject } from '../core/json.ts';
 import { FATAL_EXIT, type Lane, lanes } from '../engine/protocol/ipc.ts';
-import { createLog, type Log } from '../engine/protocol/log.ts';
 import { HostProcess } from '../hsm-host/host-process.ts';
-import type { SealRequest } from '../operator/seal/state.ts';
 import { type BackoffOptions, defaultBackoff } from '../platform/processes/backoff.ts';
 import { Child } from '../platform/processes/child.ts';
 import { killHung, type Liveness, type LivenessTimes } from '../platform/processes/liveness.ts';
+import type { SealRequest } from '../seal/state.ts';
+import type { ServerSeal } from '../seal/supervisor/server-seal.ts';
 import { VolumeProcess, type VolumeProcessOptions } from '../volume-host/host-process.ts';
+import { createLog, type Log } from '../wire/process-log.ts';
 import { Engines } from './engines.ts';
 import { type Addresses, isFromFront, type Reloaded, type ToFront } from './ipc.ts';
-import type { ServerSeal } from './seal/server-seal.ts';
 
 export interface SupervisorOptions {
   readonly front: {

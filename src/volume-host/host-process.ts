@@ -3,11 +3,11 @@ import { spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { messageOf } from '../core/errors.ts';
 import { programFile } from '../core/program-file.ts';
-import type { Log } from '../engine/protocol/log.ts';
 import type { BackoffOptions } from '../platform/processes/backoff.ts';
 import { Child } from '../platform/processes/child.ts';
 import { killHung, type Liveness } from '../platform/processes/liveness.ts';
 import { makePair } from '../platform/processes/socket-pair.ts';
+import type { Log } from '../wire/process-log.ts';
 
 /** The IPC messages. `front` carries the host's end of a new connection with a front. */
 export type ToVolumeProcess = 'front' | 'ping';

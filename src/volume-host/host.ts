@@ -1,11 +1,11 @@
 /** The volume host: the store, the attachments and the NBD server, behind any number of connections with fronts. */
 import type { Socket } from 'node:net';
-import { errorOrigin, type Log } from '../engine/protocol/log.ts';
 import { HsmError } from '../hsm/protocol/errors.ts';
 import { Link, type Route, type Routes, routesOf } from '../hsm/protocol/link.ts';
 import { lockDataFolder } from '../platform/database/data-lock.ts';
-import { isDiskFull } from '../platform/database/disk-space.ts';
-import { readFileIfExists } from '../platform/database/durable-file.ts';
+import { isDiskFull } from '../platform/files/disk-space.ts';
+import { readFileIfExists } from '../platform/files/durable-file.ts';
+import { errorOrigin, type Log } from '../wire/process-log.ts';
 import { Attachments } from './attachments.ts';
 import { VolumeError } from './errors.ts';
 import { imageHandlers } from './handlers.ts';

@@ -1,6 +1,7 @@
 /** A volume host inside this process, for work on the data folder of a server that does not run. */
-import { createLog, errorOrigin } from '../engine/protocol/log.ts';
+
 import { makePair } from '../platform/processes/socket-pair.ts';
+import { createLog, errorOrigin } from '../wire/process-log.ts';
 import { VolumeClient } from './client.ts';
 import { openVolumeHost } from './host.ts';
 

@@ -4,8 +4,8 @@
  */
 import type { Socket } from 'node:net';
 import { messageOf } from '../core/errors.ts';
-import { createLog } from '../engine/protocol/log.ts';
-import { exitWithParent } from '../engine/protocol/parent.ts';
+import { exitWithParent } from '../wire/parent.ts';
+import { createLog } from '../wire/process-log.ts';
 import { openVolumeHost } from './host.ts';
 import type { FromVolumeProcess, ToVolumeProcess } from './host-process.ts';
 

@@ -2,8 +2,8 @@
 import { constants } from 'node:fs';
 import { mkdir, open, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { syncFolder } from '../platform/database/durable-file.ts';
-import { ignoreMissing } from '../platform/database/missing-files.ts';
+import { syncFolder } from '../platform/files/durable-file.ts';
+import { ignoreMissing } from '../platform/files/missing-files.ts';
 import { VolumeError } from './errors.ts';
 import { BLOCK_SIZE, CAPTURES_FOLDER, isId } from './layout.ts';
 import { MAX_PAGE, type VolumeRequest } from './messages.ts';

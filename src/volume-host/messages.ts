@@ -5,6 +5,8 @@
  * Each request can be repeated, by any front, and its effect on files is durable when the reply arrives. Nothing
  * belongs to a connection. Sizes are in bytes, and multiples of BLOCK_SIZE.
  */
+
+import { define, empty } from '../hsm/protocol/link.ts';
 import {
   bytes,
   type Field,
@@ -17,8 +19,7 @@ import {
   text,
   u32,
   u64,
-} from '../engine/protocol/codec.ts';
-import { define, empty } from '../hsm/protocol/link.ts';
+} from '../wire/codec.ts';
 import { isId } from './layout.ts';
 
 function checkId(value: string): string {

@@ -4,9 +4,9 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { openLocalAuthority } from '../../src/operator/tls/local-authority.ts';
 import { Counters } from '../../src/platform/api/counters.ts';
 import { HttpListener, type ListenerOptions } from '../../src/platform/api/http/listener.ts';
-import { openLocalAuthority } from '../../src/server/tls/local-authority.ts';
 
 test('a client that never completes its TLS handshake is disconnected', { timeout: 30_000 }, async (t) => {
   using folder = mkdtempDisposableSync(join(tmpdir(), 'lockholm-handshake-'));

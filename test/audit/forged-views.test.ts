@@ -8,7 +8,7 @@ import { TileTree, TreeEdge } from '../../src/core/tlog/tiles.ts';
 import type { JournalEntry } from '../../src/platform/audit/contract.ts';
 import { leafHash } from '../../src/platform/audit/entry.ts';
 import { openJournal } from '../../src/platform/audit/journal/journal.ts';
-import type { TreeRecord } from '../../src/platform/audit/tree/rows.ts';
+import type { TreeRecord } from '../../src/platform/audit/tree-rows.ts';
 import type { StoreChange } from '../../src/platform/database/contract.ts';
 import { ACCOUNT, caller, keyArn, NODE, temporaryFolder } from './sample.ts';
 import { authenticator, forget, type Server, START, serve, use, viewRows } from './views-server.ts';

@@ -3,8 +3,8 @@ import { hash, randomInt } from 'node:crypto';
 import { dirname, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
-import { refusedRowOperations } from '../../src/operator/operations/refused-rows.ts';
-import { requireHistory } from '../../src/operator/tree/anchor.ts';
+import { refusedRowOperations } from '../../src/log/operations/refused-rows.ts';
+import { requireHistory } from '../../src/log/tree/anchor.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
 import {
   authenticChanges,
@@ -16,7 +16,7 @@ import { FreshRows } from '../../src/platform/audit/fresh-rows/fresh-rows.ts';
 import { ABSENT, keyOf, StateMap, stateOf } from '../../src/platform/audit/fresh-rows/state-map.ts';
 import { openJournal } from '../../src/platform/audit/journal/journal.ts';
 import { lockholmEvent } from '../../src/platform/audit/lockholm-event.ts';
-import { TREE_ROW, treeTable } from '../../src/platform/audit/tree/rows.ts';
+import { TREE_ROW, treeTable } from '../../src/platform/audit/tree-rows.ts';
 import { ignoreConflict } from '../../src/platform/database/conflict.ts';
 import { type Store, StoreError } from '../../src/platform/database/contract.ts';
 import { openRows } from '../../src/platform/database/rows.ts';

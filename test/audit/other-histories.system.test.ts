@@ -9,8 +9,8 @@ import { after, type TestContext, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { ListKeysCommand } from '@aws-sdk/client-kms';
 import { callOperator } from '../../src/cli/operator-client.ts';
-import { journalPath, nodePath, storePath, treeHeadsPath } from '../../src/operator/data-files.ts';
-import type { CheckedRows } from '../../src/operator/operations/refused-rows.ts';
+import { followJournal } from '../../src/log/check-rows.ts';
+import type { CheckedRows } from '../../src/log/operations/refused-rows.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
 import {
   claimIn,
@@ -25,7 +25,7 @@ import { readJournalFiles } from '../../src/platform/audit/journal/read-files.ts
 import { lockholmEvent } from '../../src/platform/audit/lockholm-event.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import { defineTable, untypedTable } from '../../src/platform/database/table.ts';
-import { followJournal } from '../../src/server/front/fresh-rows.ts';
+import { journalPath, nodePath, storePath, treeHeadsPath } from '../../src/platform/files/data-files.ts';
 import { startSite } from '../backup/site.ts';
 import { kmsClient } from '../custodians/tenant.ts';
 import { createRootKey, startNodes, type TestNodes } from '../support/nodes.ts';

@@ -15,7 +15,7 @@ import { after, test } from 'node:test';
 import { registerAudit } from '../../src/cli/audit.ts';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { createSealFile } from '../../src/engine/seal/file.ts';
-import { configSection, credentialsSection } from '../../src/operator/aws-files.ts';
+import { configSection, credentialsSection } from '../../src/operator/accounts/aws-files.ts';
 import { parseBody, parseEnvelope } from '../../src/platform/audit/entry.ts';
 import { readJournalFiles } from '../../src/platform/audit/journal/read-files.ts';
 import { segmentsAmong } from '../../src/platform/audit/journal/segment-file.ts';

@@ -29,7 +29,7 @@ import {
   signPage,
   verifySignedReport,
 } from '../../src/custody/report/signed.ts';
-import { reviewAction } from '../../src/operator/operations/review-action.ts';
+import { reviewAction } from '../../src/operator/custodians/operations/review-action.ts';
 import type { Statement } from '../../src/platform/service/custodians/actions.ts';
 import type { Rules } from '../../src/platform/service/custodians/rules.ts';
 import { person, signedBy, testRules } from '../support/custodians.ts';

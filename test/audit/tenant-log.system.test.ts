@@ -11,7 +11,7 @@ import { TenantLog } from '../../src/cli/audit/tenant-log.ts';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import * as cloudTrail from '../../src/core/shapes/cloudtrail.ts';
 import * as model from '../../src/core/shapes/lockholm.ts';
-import { configSection, credentialsSection } from '../../src/operator/aws-files.ts';
+import { configSection, credentialsSection } from '../../src/operator/accounts/aws-files.ts';
 import { aws, type Credentials } from '../clients/environment.ts';
 import { s3Caller } from '../s3/s3-raw.ts';
 import { anyCaller, credentialsIn, policyOf, succeeded } from '../support/any-service.ts';

@@ -14,7 +14,7 @@ import { waitForArchive } from '../../src/cli/orders/archive.ts';
 import { DAY_MS } from '../../src/core/clock.ts';
 import * as model from '../../src/core/shapes/lockholm.ts';
 import { verifierKey } from '../../src/core/tlog/note.ts';
-import { configSection, credentialsSection } from '../../src/operator/aws-files.ts';
+import { configSection, credentialsSection } from '../../src/operator/accounts/aws-files.ts';
 import type { Credentials } from '../clients/environment.ts';
 import { anyCaller, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';

@@ -18,10 +18,10 @@ import {
 } from '../../src/core/tlog/note.ts';
 import { TileTree, TreeEdge } from '../../src/core/tlog/tiles.ts';
 import { deriveLogKey } from '../../src/engine/log-key.ts';
+import { verifyEntries } from '../../src/log/tree/verify.ts';
+import { checkWitnesses } from '../../src/log/tree/witnesses.ts';
+import { digestHash, parseDigest } from '../../src/platform/audit/account-digest.ts';
 import { leafHash } from '../../src/platform/audit/entry.ts';
-import { digestHash, parseDigest } from '../../src/platform/audit/tree/digest.ts';
-import { verifyEntries } from '../../src/platform/audit/tree/verify.ts';
-import { checkWitnesses } from '../../src/platform/audit/tree/witnesses.ts';
 import { hex, readVectors } from '../support/vectors.ts';
 
 const vectors = readVectors<{

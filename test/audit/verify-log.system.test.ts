@@ -8,9 +8,9 @@ import { after, test } from 'node:test';
 import { KMS } from '@aws-sdk/client-kms';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { createSealFile } from '../../src/engine/seal/file.ts';
-import { configSection, credentialsSection } from '../../src/operator/aws-files.ts';
+import type { CheckpointFacts } from '../../src/log/operations/tree.ts';
+import { configSection, credentialsSection } from '../../src/operator/accounts/aws-files.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
-import type { CheckpointFacts } from '../../src/operator/tree/operations.ts';
 import { eventually } from '../operator/node.ts';
 import { lockholm } from '../support/command-line.ts';
 import {

@@ -4,15 +4,15 @@ import { readFileSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { test } from 'node:test';
-import { backupKeyOf } from '../../src/engine/seal/backup-key.ts';
 import {
   CHUNK_SIZE,
   HEADER_SIZE,
   Layout,
   matchesHash,
   RepositoryCipher,
-} from '../../src/operator/backup/repository/cipher.ts';
-import { loadSettings } from '../../src/server/settings/settings.ts';
+} from '../../src/backup/repository/cipher.ts';
+import { backupKeyOf } from '../../src/engine/seal/backup-key.ts';
+import { loadSettings } from '../../src/settings/settings.ts';
 
 const vectors = JSON.parse(readFileSync(new URL('../vectors/backup-bucket.json', import.meta.url), 'utf8'));
 const key = backupKeyOf({ root: createSecretKey(vectors.rootKey, 'hex'), hostSecrets: new Map() });

@@ -1,12 +1,12 @@
 /** Interrupts writing and pruning at every step. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { getBackup } from '../../src/backup/record.ts';
+import { verifyRepository } from '../../src/backup/verify.ts';
+import { CommitTracker } from '../../src/backup/write/commit-tracker.ts';
+import { listSnapshots } from '../../src/backup/write/prune.ts';
+import { openSession } from '../../src/backup/write/session.ts';
 import { DAY_MS } from '../../src/core/clock.ts';
-import { getBackup } from '../../src/operator/backup/record.ts';
-import { verifyRepository } from '../../src/operator/backup/verify.ts';
-import { CommitTracker } from '../../src/operator/backup/write/commit-tracker.ts';
-import { listSnapshots } from '../../src/operator/backup/write/prune.ts';
-import { openSession } from '../../src/operator/backup/write/session.ts';
 import type { PipelineCall } from '../../src/platform/api/call.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import type { CloudHsm } from '../../src/services/cloudhsm/cloudhsm.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { Readable } from 'node:stream';
 import { test } from 'node:test';
-import { describeLaterCalls, toLaterCall } from '../../src/operator/backup/restore/later-calls.ts';
+import { describeLaterCalls, toLaterCall } from '../../src/backup/restore/later-calls.ts';
 import type { EventFacts } from '../../src/platform/audit/contract.ts';
 import { OPERATOR_ACCOUNT } from '../../src/platform/service/operator/operation.ts';
 import { caller, event } from '../audit/sample.ts';

@@ -1,8 +1,8 @@
 /** What a backup takes from a store that lies. A copy is made only once, so a wrong one would stay. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { guardRemovals, type UnguardedAccess } from '../../src/operator/backup/repository/removals.ts';
-import { BucketContent } from '../../src/operator/backup/write/bucket-content.ts';
+import { guardRemovals, type UnguardedAccess } from '../../src/backup/repository/removals.ts';
+import { BucketContent } from '../../src/backup/write/bucket-content.ts';
 import { manifestOffset } from '../../src/services/s3/envelope/layout.ts';
 import { innerSize } from '../../src/services/s3/envelope/two-layers.ts';
 import { contentFile } from '../../src/services/s3/model/rows.ts';

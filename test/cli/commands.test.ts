@@ -6,7 +6,7 @@ import { after, before, test } from 'node:test';
 import { requireNode } from '../../src/cli/program.ts';
 import { lockholmVersion } from '../../src/cli/version.ts';
 import { DAY_MS } from '../../src/core/clock.ts';
-import { schedule } from '../../src/platform/database/job-runner.ts';
+import { schedule } from '../../src/platform/jobs/job-runner.ts';
 import { lockholm } from '../support/command-line.ts';
 import { startOperator, type TestOperator } from '../support/operator.ts';
 

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after } from 'node:test';
-import { loadSettings, type Settings, SettingsError } from '../../src/server/settings/settings.ts';
+import { loadSettings, type Settings, SettingsError } from '../../src/settings/settings.ts';
 
 export const folder = mkdtempSync(join(tmpdir(), 'lockholm-settings-'));
 after(() => rmSync(folder, { recursive: true, force: true }));

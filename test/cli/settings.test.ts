@@ -3,14 +3,9 @@ import { mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { verifierKey } from '../../src/core/tlog/note.ts';
-import { flag } from '../../src/server/settings/parsers.ts';
-import { NotAllowed } from '../../src/server/settings/problems.ts';
-import {
-  freezeSettings,
-  loadSettings,
-  type Settings,
-  settingRows,
-} from '../../src/server/settings/settings.ts';
+import { flag } from '../../src/settings/parsers.ts';
+import { NotAllowed } from '../../src/settings/problems.ts';
+import { freezeSettings, loadSettings, type Settings, settingRows } from '../../src/settings/settings.ts';
 import { file, folder, load, problems } from './settings-fixture.ts';
 
 const witness = (name: string) => `${verifierKey('witness', name, Buffer.alloc(32)).text} https://${name}`;

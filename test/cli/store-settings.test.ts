@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parsePostgresUrl } from '../../src/platform/database/postgres/address.ts';
-import { loadSettings } from '../../src/server/settings/settings.ts';
+import { loadSettings } from '../../src/settings/settings.ts';
 
 const load = (flags: Record<string, string>) => loadSettings({ flags, env: {}, cwd: '/etc/lockholm' });
 const store = 'postgres://lockholm:hunter2@db.example.com/keys';

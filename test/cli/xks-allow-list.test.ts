@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { loadSettings } from '../../src/server/settings/settings.ts';
+import { loadSettings } from '../../src/settings/settings.ts';
 import { temporaryFolder } from '../operator/node.ts';
 
 const { path: folder, remove } = await temporaryFolder();

@@ -10,7 +10,7 @@ import {
 } from '@aws-sdk/client-kms';
 import { readJournal } from '../../src/cli/audit/journal.ts';
 import { callOperator } from '../../src/cli/operator-client.ts';
-import type { ListedAccess } from '../../src/operator/operations/list-access.ts';
+import type { ListedAccess } from '../../src/operator/custody/list-access.ts';
 import { parseBody, parseEnvelope } from '../../src/platform/audit/entry.ts';
 import type { EnforcedPolicies } from '../../src/services/kms/operator/enforce-policies.ts';
 import { lockholm } from '../support/command-line.ts';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { KMSClient } from '@aws-sdk/client-kms';
 import { armor, Decrypter, generateIdentity, identityToRecipient } from 'age-encryption';
 import type { JsonObject } from '../../src/core/json.ts';
-import type { ProfileKey } from '../../src/operator/aws-files.ts';
+import type { ProfileKey } from '../../src/operator/accounts/aws-files.ts';
 import { parseBody, parseEnvelope } from '../../src/platform/audit/entry.ts';
 import { readJournalFiles } from '../../src/platform/audit/journal/read-files.ts';
 import type { TestServer } from '../support/server.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { DAY_MS } from '../../src/core/clock.ts';
-import { putRules } from '../../src/operator/operations/put-rules.ts';
+import { putRules } from '../../src/operator/custodians/operations/put-rules.ts';
 import { isReviewOverdue, listActions } from '../../src/platform/service/custodians/actions.ts';
 import { operatorOperation } from '../../src/platform/service/operator/operation.ts';
 import { structure } from '../../src/platform/service/operator/shapes.ts';

@@ -6,7 +6,7 @@ import { DatabaseSync } from 'node:sqlite';
 import { after, test } from 'node:test';
 import { CreateKeyCommand, EncryptCommand, ListKeysCommand } from '@aws-sdk/client-kms';
 import { callOperator } from '../../src/cli/operator-client.ts';
-import { storePath } from '../../src/operator/data-files.ts';
+import { storePath } from '../../src/platform/files/data-files.ts';
 import { temporaryFolder } from '../operator/node.ts';
 import { lockholm } from '../support/command-line.ts';
 import {

@@ -7,7 +7,7 @@ import { after, before, test } from 'node:test';
 import { parse } from 'yaml';
 import type { Declared } from '../../src/custody/declarations.ts';
 import { assumptionsOf } from '../../src/custody/report/assumptions.ts';
-import { declaredFacts } from '../../src/server/settings/facts.ts';
+import { declaredFacts } from '../../src/settings/facts.ts';
 import { importing } from '../kms/importing.ts';
 import { startKms, type TestKms } from '../support/kms.ts';
 import { declare, type Given, reporterOf, withCredential } from './collected.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { after, before, test } from 'node:test';
 import { declare } from '../../src/cli/custody/declare.ts';
-import { loadSettings } from '../../src/server/settings/settings.ts';
+import { loadSettings } from '../../src/settings/settings.ts';
 import { temporaryFolder } from '../operator/node.ts';
 
 let folder: Awaited<ReturnType<typeof temporaryFolder>>;

@@ -1,7 +1,7 @@
 /** A running server with a firm under EU law, and a partner's account and an identity provider under US law. */
 import assert from 'node:assert/strict';
 import { callOperator } from '../../src/cli/operator-client.ts';
-import type { ListedAccess } from '../../src/operator/operations/list-access.ts';
+import type { ListedAccess } from '../../src/operator/custody/list-access.ts';
 import { type S3Options, s3Caller } from '../s3/s3-raw.ts';
 import { anyCaller, credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
 import { startOidcIssuer } from '../support/oidc-issuer.ts';

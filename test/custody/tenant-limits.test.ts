@@ -6,8 +6,8 @@ import type { AccountId } from '../../src/core/ids.ts';
 import { declarationsFor } from '../../src/custody/tenant/declarations.ts';
 import { Pacer } from '../../src/custody/tenant/pacer.ts';
 import { rowsOfAccount } from '../../src/custody/tenant/rows.ts';
-import { jobTable } from '../../src/platform/database/job-record.ts';
 import type { Rows } from '../../src/platform/database/rows-contract.ts';
+import { jobTable } from '../../src/platform/jobs/job-record.ts';
 import { Questions } from '../../src/services/lockholm/questions.ts';
 
 const [busy, other] = ['111111111111', '222222222222'] as [AccountId, AccountId];

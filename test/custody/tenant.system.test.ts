@@ -12,7 +12,7 @@ import { overviewOf } from '../../src/custody/report/overview.ts';
 import { unpackReport } from '../../src/custody/report/packed.ts';
 import { actorWords } from '../../src/custody/report/party-names.ts';
 import { shortName } from '../../src/custody/report/words.ts';
-import { configSection, credentialsSection } from '../../src/operator/aws-files.ts';
+import { configSection, credentialsSection } from '../../src/operator/accounts/aws-files.ts';
 import type { Credentials } from '../clients/environment.ts';
 import { s3Caller } from '../s3/s3-raw.ts';
 import { anyCaller, credentialsIn, policyOf, succeeded } from '../support/any-service.ts';

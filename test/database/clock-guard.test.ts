@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
-import { ClockGuard } from '../../src/platform/database/clock-guard.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import type { FrontRows } from '../../src/platform/database/rows-contract.ts';
 import { untypedTable } from '../../src/platform/database/table.ts';
+import { ClockGuard } from '../../src/platform/jobs/clock-guard.ts';
 import { isLocked } from '../../src/services/s3/model/lock.ts';
 import { deleteRow, overwriteRow } from '../support/rows.ts';
 import { HmacAuthenticator } from './hmac-authenticator.ts';

@@ -20,7 +20,7 @@ import {
   openDataFolder,
 } from '../../src/platform/database/data-folder.ts';
 import { lockDataFolder } from '../../src/platform/database/data-lock.ts';
-import { replaceFileDurably } from '../../src/platform/database/durable-file.ts';
+import { replaceFileDurably } from '../../src/platform/files/durable-file.ts';
 import { temporaryFolder } from './temporary.ts';
 
 let temporary: Awaited<ReturnType<typeof temporaryFolder>>;

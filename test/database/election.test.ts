@@ -2,15 +2,15 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
-import { endGeneration, fenceSeal } from '../../src/operator/seal/fence.ts';
 import { ignoreConflict } from '../../src/platform/database/conflict.ts';
-import { Election } from '../../src/platform/database/election.ts';
-import { fenceCommits, Leadership, outsideTerm, type Term } from '../../src/platform/database/leader.ts';
 import { LEASE_MS, liveNodes } from '../../src/platform/database/nodes.ts';
 import { withRowLock } from '../../src/platform/database/row-lock.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import { settingTable } from '../../src/platform/database/table.ts';
 import { withCommit } from '../../src/platform/database/with-commit.ts';
+import { Election } from '../../src/platform/jobs/election.ts';
+import { fenceCommits, Leadership, outsideTerm, type Term } from '../../src/platform/jobs/leader.ts';
+import { endGeneration, fenceSeal } from '../../src/seal/fence.ts';
 import { HmacAuthenticator } from './hmac-authenticator.ts';
 import { temporaryStore } from './temporary.ts';
 

@@ -2,17 +2,17 @@ import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
 import type { Json } from '../../src/core/json.ts';
-import { ClockGuard } from '../../src/platform/database/clock-guard.ts';
-import { jobTable } from '../../src/platform/database/job-record.ts';
+import { openRows } from '../../src/platform/database/rows.ts';
+import type { FrontRows } from '../../src/platform/database/rows-contract.ts';
+import { ClockGuard } from '../../src/platform/jobs/clock-guard.ts';
+import { jobTable } from '../../src/platform/jobs/job-record.ts';
 import {
   type JobHandler,
   type JobRequest,
   JobRunner,
   type JobRunnerOptions,
   schedule,
-} from '../../src/platform/database/job-runner.ts';
-import { openRows } from '../../src/platform/database/rows.ts';
-import type { FrontRows } from '../../src/platform/database/rows-contract.ts';
+} from '../../src/platform/jobs/job-runner.ts';
 import { overwriteRow } from '../support/rows.ts';
 import { isCode } from './fixtures.ts';
 import { HmacAuthenticator } from './hmac-authenticator.ts';

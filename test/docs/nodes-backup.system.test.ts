@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { after, test } from 'node:test';
 import { KMS } from '@aws-sdk/client-kms';
-import { initRepository } from '../../src/operator/backup/repository/folder.ts';
+import { initRepository } from '../../src/backup/repository/folder.ts';
 import { newestSchema } from '../../src/platform/database/sqlite/migrate.ts';
 import { until } from '../backup/site.ts';
 import { lockholm } from '../support/command-line.ts';

@@ -3,7 +3,7 @@ import { existsSync, openAsBlob } from 'node:fs';
 import { open as openFile } from 'node:fs/promises';
 import { after, test } from 'node:test';
 import { Decrypter, generateIdentity, identityToRecipient } from 'age-encryption';
-import { orderArchivePath } from '../../src/operator/data-files.ts';
+import { orderArchivePath } from '../../src/platform/files/data-files.ts';
 import { until } from '../backup/site.ts';
 import { element, policyOf, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';

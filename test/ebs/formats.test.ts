@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { encodeEntry, Manifest } from '../../src/operator/backup/volumes/capture.ts';
+import { encodeEntry, Manifest } from '../../src/backup/volumes/capture.ts';
 import { maskChecksum } from '../../src/services/ebs/uploads.ts';
 
 const page = readFileSync(new URL('../../docs/formats/volume-capture.md', import.meta.url), 'utf8');

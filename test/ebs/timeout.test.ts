@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { JobContext } from '../../src/platform/database/job-runner.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
+import type { JobContext } from '../../src/platform/jobs/job-runner.ts';
 import { blockRowId, blockTable, uploadJobs } from '../../src/services/ebs/uploads.ts';
 import { type SnapshotRecord, snapshotTable } from '../../src/services/ec2/index.ts';
 import { setUp } from '../backup/fixture.ts';

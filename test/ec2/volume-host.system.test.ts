@@ -25,7 +25,7 @@ import {
   readPresharedKey,
   serverIdentity,
 } from '../../src/hsm-host/preshared-key.ts';
-import { credentialsSection } from '../../src/operator/aws-files.ts';
+import { credentialsSection } from '../../src/operator/accounts/aws-files.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
 import { VOLUME_HOST } from '../../src/volume-host/layout.ts';
 import { until } from '../backup/site.ts';

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Field, FrameError, Reader, text, u8, Writer } from '../../src/engine/protocol/codec.ts';
-import { ERROR_CODE, FrameParser, MAX_FRAME, writeFrame } from '../../src/engine/protocol/frames.ts';
 import { engineErrorCodes, messages } from '../../src/engine/protocol/messages.ts';
 import { peerMessages } from '../../src/engine/protocol/peer.ts';
+import { type Field, FrameError, Reader, text, u8, Writer } from '../../src/wire/codec.ts';
+import { ERROR_CODE, FrameParser, MAX_FRAME, writeFrame } from '../../src/wire/frames.ts';
 import { rounds, seeded } from '../support/random.ts';
 import { hex, readVectors } from '../support/vectors.ts';
 

@@ -10,8 +10,8 @@ import {
   encodeBinding,
   tokenKinds,
 } from '../../src/engine/protocol/binding.ts';
-import { FrameError } from '../../src/engine/protocol/codec.ts';
 import { openToken, sealToken } from '../../src/engine/tokens.ts';
+import { FrameError } from '../../src/wire/codec.ts';
 import { accessKeyBinding, keyBinding } from '../support/bindings.ts';
 import { rounds, seeded } from '../support/random.ts';
 import { hex, readVectors } from '../support/vectors.ts';

@@ -13,7 +13,7 @@ interface Rule {
 
 const rules: readonly Rule[] = [
   {
-    name: 'keys are made, opened and used in engine/, hsm/ and devices only, data keys of objects in services/s3/envelope/, of volumes in their host, those of TLS in server/tls/; key material is encrypted for its import',
+    name: 'keys are made, opened and used in engine/, hsm/ and devices only, data keys of objects in services/s3/envelope/, of volumes in their host, those of TLS in operator/tls/; key material is encrypted for its import',
     pattern:
       /\b(?:create(?:Cipher|Decipher)iv|createPrivateKey|generateKey(?:Pair)?(?:Sync)?|hkdf(?:Sync)?|private(?:Encrypt|Decrypt)|diffieHellman|subtle)\b/,
     allowed: [
@@ -25,8 +25,8 @@ const rules: readonly Rule[] = [
       'hsm-host/broker/',
       'services/s3/envelope/',
       'volume-host/store/cipher.ts',
-      'server/tls/',
-      'server/seal/device-main.ts',
+      'operator/tls/',
+      'seal/supervisor/device-main.ts',
       'pkcs11/',
       'core/import-wrapping.ts',
     ],
@@ -40,14 +40,14 @@ const rules: readonly Rule[] = [
       'hsm/',
       'platform/auth/sigv4/',
       'volume-host/store/cipher.ts',
-      'operator/backup/repository/cipher.ts',
+      'backup/repository/cipher.ts',
     ],
     catches: ['createSecretKey(bytes)'],
   },
   {
-    name: 'keys are exported in engine/ and hsm/ only, public ones in one file of core/, those of TLS in server/tls/',
+    name: 'keys are exported in engine/ and hsm/ only, public ones in one file of core/, those of TLS in operator/tls/',
     pattern: /\.export\(/,
-    allowed: ['engine/', 'hsm/', 'core/algorithms/', 'core/public-key.ts', 'server/tls/'],
+    allowed: ['engine/', 'hsm/', 'core/algorithms/', 'core/public-key.ts', 'operator/tls/'],
     catches: ['key.export({ format })'],
   },
   {

@@ -6,11 +6,14 @@ import { services } from '../../src/services/index.ts';
 /** A folder of src/ imports only itself and those before it. */
 export const order = [
   'core',
+  'wire',
   'pkcs11',
   'engine',
   'hsm',
   'hsm-bridge',
+  'platform/files',
   'platform/database',
+  'platform/jobs',
   'platform/processes',
   'platform/audit',
   'platform/auth',
@@ -22,9 +25,13 @@ export const order = [
   ...services.map(({ name }) => `services/${name}`),
   'services',
   'custody',
+  'settings',
+  'log',
+  'seal',
+  'backup',
+  'orders',
   'operator',
   'cli',
-  'server/settings',
   'server',
 ] as const;
 
@@ -42,6 +49,7 @@ interface Exception {
 
 /** Beside `order`. `from` and `to` are path prefixes in src/. */
 const allowed: readonly Exception[] = [
+  { from: 'seal/supervisor/', to: 'engine/seal/', reason: 'the supervisor opens and changes the seal' },
   { from: 'server/', to: 'engine/seal/', reason: 'the supervisor opens the seal for the engines' },
   { from: 'hsm-host/', to: 'engine/seal/', reason: 'the seal keeps the host secret of HSMs' },
   { from: 'main.ts', to: '', reason: 'the entry composes the command line and the server' },

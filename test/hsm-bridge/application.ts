@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { PassThrough } from 'node:stream';
-import { Reader } from '../../src/engine/protocol/codec.ts';
 import { type AttributeValues, attributeKind, templateOf } from '../../src/hsm/protocol/attributes.ts';
 import { functions, serveApplication, signatureOf } from '../../src/hsm-bridge/bridge.ts';
 import type { Cluster } from '../../src/hsm-bridge/cluster.ts';
 import { CKF, CKU_USER, resultName } from '../../src/pkcs11/constants.ts';
+import { Reader } from '../../src/wire/codec.ts';
 import { ALICE } from '../support/hsm-cluster.ts';
 
 export type FunctionName = keyof typeof functions;

@@ -12,13 +12,13 @@ import { Host } from '../../src/hsm-host/host.ts';
 import { HsmHosts } from '../../src/hsm-host/hosts.ts';
 import { connectToHost, peerIdentity, peerKey, serverIdentity } from '../../src/hsm-host/preshared-key.ts';
 import { ServerListener } from '../../src/hsm-host/server-listener.ts';
-import type { Term } from '../../src/platform/database/leader.ts';
 import type { RowsChange } from '../../src/platform/database/rows-contract.ts';
+import type { Term } from '../../src/platform/jobs/leader.ts';
 import { makePair } from '../../src/platform/processes/socket-pair.ts';
-import { loadSettings } from '../../src/server/settings/settings.ts';
 import type { CloudHsm } from '../../src/services/cloudhsm/cloudhsm.ts';
 import { destroyBackup, eraseLeftBackups } from '../../src/services/cloudhsm/cluster/backup-jobs.ts';
 import type { BackupTimer } from '../../src/services/cloudhsm/timers.ts';
+import { loadSettings } from '../../src/settings/settings.ts';
 
 const [ACCOUNT, OTHER] = ['111111111111', '222222222222'];
 const [ONE, TWO] = ['hsm-aaaaaaaaaaa', 'hsm-bbbbbbbbbbb'];

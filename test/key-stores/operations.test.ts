@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { bindingOf, tokenTables } from '../../src/operator/domain-keys/token-rows.ts';
+import { bindingOf, tokenTables } from '../../src/seal/domain-keys/token-rows.ts';
 import { credentialBinding, credentialTable, keyStoreTable } from '../../src/services/kms/key-store.ts';
 import { makeCustomerCa } from '../support/customer-ca.ts';
 import { TestKeyStore } from '../support/key-store.ts';

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { newKeyId } from '../../src/core/ids.ts';
-import { jobTable } from '../../src/platform/database/job-record.ts';
+import { jobTable } from '../../src/platform/jobs/job-record.ts';
 import { keyStoreTable } from '../../src/services/kms/key-store.ts';
 import { TestKeyStore } from '../support/key-store.ts';
 import { deleteRow } from '../support/rows.ts';

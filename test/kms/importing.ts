@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { DAY_MS } from '../../src/core/clock.ts';
-import { tokenTable } from '../../src/operator/domain-keys/token-rows.ts';
-import { dueTimeOf, jobTable } from '../../src/platform/database/job-record.ts';
+import { dueTimeOf, jobTable } from '../../src/platform/jobs/job-record.ts';
+import { tokenTable } from '../../src/seal/domain-keys/token-rows.ts';
 import { type LineageRecord, lineagePrefix, lineageTable } from '../../src/services/kms/lineage.ts';
 import { ACCOUNT, REGION, type TestKms } from '../support/kms.ts';
 import { oaep } from '../support/wrapping.ts';

@@ -12,7 +12,7 @@ import { setDefaultCACertificates } from 'node:tls';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { DAY_MS } from '../../src/core/clock.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
-import { openLocalAuthority } from '../../src/server/tls/local-authority.ts';
+import { openLocalAuthority } from '../../src/operator/tls/local-authority.ts';
 import { partsOf } from '../chaos/processes.ts';
 import { type Reachable, readCredentials, root } from '../clients/environment.ts';
 import { rawCaller } from '../clients/raw.ts';

@@ -11,13 +11,13 @@ import { HOME_REGION } from '../../src/core/ids.ts';
 import { JsonLog } from '../../src/core/log.ts';
 import { FailedAuthentication } from '../../src/operator/monitoring/failed-authentication.ts';
 import { type Detectors, Monitor } from '../../src/operator/monitoring/monitor.ts';
+import { openTls } from '../../src/operator/tls/tls.ts';
+import { Validity } from '../../src/operator/tls/validity.ts';
 import { toCloudTrail } from '../../src/platform/audit/cloudtrail.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
 import { openJournal } from '../../src/platform/audit/journal/journal.ts';
 import { readJournalFiles } from '../../src/platform/audit/journal/read-files.ts';
-import type { Settings } from '../../src/server/settings/settings.ts';
-import { openTls } from '../../src/server/tls/tls.ts';
-import { Validity } from '../../src/server/tls/validity.ts';
+import type { Settings } from '../../src/settings/settings.ts';
 import { collect, NODE, temporaryFolder } from '../audit/sample.ts';
 
 const log = new JsonLog('error', () => undefined);

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { machineOf } from '../../src/operator/custody-sources.ts';
+import { machineOf } from '../../src/operator/custody/machine.ts';
 import { describedSeal } from '../support/seal.ts';
 import { temporaryFolder } from './node.ts';
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { test } from 'node:test';
 import { domainKeyOf } from '../../src/engine/protocol/token-header.ts';
-import { rotationStatus, scheduleRotation } from '../../src/operator/domain-keys/rotation.ts';
+import { rotationStatus, scheduleRotation } from '../../src/seal/domain-keys/rotation.ts';
 import { importKeyTable } from '../../src/services/kms/import-keys.ts';
 import { oaep } from '../support/wrapping.ts';
 import { call, eventually, startLoneNode } from './node.ts';

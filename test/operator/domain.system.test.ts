@@ -2,14 +2,14 @@ import assert from 'node:assert/strict';
 import { copyFile, cp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
-import { encodeState, readState } from '../../src/operator/domain-keys/state-row.ts';
-import { encodeServerEvent } from '../../src/operator/server-event.ts';
 import type { JournalEntry } from '../../src/platform/audit/contract.ts';
 import { parseBody, parseEnvelope } from '../../src/platform/audit/entry.ts';
 import { accessKeyTable, newRootAccessKey } from '../../src/platform/auth/access-keys.ts';
 import { isConflict } from '../../src/platform/database/conflict.ts';
 import { StoreError } from '../../src/platform/database/contract.ts';
 import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
+import { encodeServerEvent } from '../../src/platform/service/server-event.ts';
+import { encodeState, readState } from '../../src/seal/domain-keys/state-row.ts';
 import { startEngines, type TestEngines } from '../support/engines.ts';
 import { overwriteRow } from '../support/rows.ts';
 import {

@@ -9,8 +9,8 @@ import {
   ImportKeyMaterialCommand,
 } from '@aws-sdk/client-kms';
 import { wrapMaterial } from '../../src/core/import-wrapping.ts';
-import { erasureFailedPath, storePath } from '../../src/operator/data-files.ts';
 import { createEraser } from '../../src/platform/database/eraser.ts';
+import { erasureFailedPath, storePath } from '../../src/platform/files/data-files.ts';
 import { kmsClient } from '../clients/environment.ts';
 import { lockholm } from '../support/command-line.ts';
 import { startServer } from '../support/server.ts';

@@ -13,9 +13,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, beforeEach, test } from 'node:test';
 import { JsonLog } from '../../src/core/log.ts';
+import { prepareClients } from '../../src/operator/accounts/first-account.ts';
 import { accessKeyTable } from '../../src/platform/auth/access-keys.ts';
 import { joinChanges, untypedTable } from '../../src/platform/database/table.ts';
-import { prepareClients } from '../../src/server/first-account.ts';
 import { readCredentials } from '../clients/environment.ts';
 import { region, startOperator, type TestOperator } from '../support/operator.ts';
 

@@ -4,9 +4,9 @@ import { createHmac, hash, randomBytes } from 'node:crypto';
 import { after, test } from 'node:test';
 import { type DomainState, openDomainState, sealDomainState } from '../../src/engine/domain-state.ts';
 import { loadSeal, openByFile } from '../../src/engine/seal/file.ts';
-import { encodeState } from '../../src/operator/domain-keys/state-row.ts';
 import { encodeSession } from '../../src/platform/auth/session.ts';
 import { SigV4Verifier } from '../../src/platform/auth/sigv4/verifier.ts';
+import { encodeState } from '../../src/seal/domain-keys/state-row.ts';
 import { headOf, signedHeaders } from '../auth/signing.ts';
 import { ACCOUNT, startLoneNode, startNode } from './node.ts';
 

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, before, test } from 'node:test';
-import { RecordedStates, recordedSince } from '../../src/operator/domain-keys/recorded-state.ts';
-import { encodeServerEvent } from '../../src/operator/server-event.ts';
 import { RowError } from '../../src/platform/database/rows-contract.ts';
+import { encodeServerEvent } from '../../src/platform/service/server-event.ts';
+import { RecordedStates, recordedSince } from '../../src/seal/domain-keys/recorded-state.ts';
 import { overwriteRow } from '../support/rows.ts';
 import { type LoneNode, startLoneNode, type TestNode } from './node.ts';
 

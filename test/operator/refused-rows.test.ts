@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { hasRefusedRows } from '../../src/operator/operations/refused-rows.ts';
-import { indexJob } from '../../src/operator/rebuild-indexes.ts';
+import { hasRefusedRows } from '../../src/log/operations/refused-rows.ts';
+import { indexJob } from '../../src/log/rebuild-indexes.ts';
 import type { FreshRows } from '../../src/platform/audit/fresh-rows/fresh-rows.ts';
 import { keyOf } from '../../src/platform/audit/fresh-rows/state-map.ts';
 import { nameTable } from '../../src/platform/auth/directory/directory.ts';
-import type { JobContext, JobRequest } from '../../src/platform/database/job-runner.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
+import type { JobContext, JobRequest } from '../../src/platform/jobs/job-runner.ts';
 import { externalKeyTable } from '../../src/services/kms/external-store.ts';
 import { HmacAuthenticator } from '../database/hmac-authenticator.ts';
 import { temporaryStore } from '../database/temporary.ts';

@@ -3,7 +3,7 @@ import { dirname } from 'node:path';
 import { after, before, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
-import { schedule } from '../../src/platform/database/job-runner.ts';
+import { schedule } from '../../src/platform/jobs/job-runner.ts';
 import { startOperator, type TestOperator } from '../support/operator.ts';
 import { describedSeal } from '../support/seal.ts';
 

@@ -3,9 +3,9 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { createTarPacker, unpackTar } from 'modern-tar';
 import { HOME_REGION } from '../../src/core/ids.ts';
-import { ArchiveWriter, contentPath } from '../../src/operator/orders/archive.ts';
-import { archivesInDatabase } from '../../src/operator/orders/archive-store.ts';
-import type { ListedItem, Order } from '../../src/operator/orders/records.ts';
+import { ArchiveWriter, contentPath } from '../../src/orders/archive.ts';
+import { archivesInDatabase } from '../../src/orders/archive-store.ts';
+import type { ListedItem, Order } from '../../src/orders/records.ts';
 import { services } from '../../src/services/index.ts';
 
 const item: ListedItem = {

@@ -8,7 +8,7 @@ import { callOperator } from '../../src/cli/operator-client.ts';
 import { describeOrder } from '../../src/cli/orders/show.ts';
 import { FIRST_ACCOUNT } from '../../src/core/ids.ts';
 import { MIB } from '../../src/core/lru-cache.ts';
-import { orderArchivePath, storePath } from '../../src/operator/data-files.ts';
+import { orderArchivePath, storePath } from '../../src/platform/files/data-files.ts';
 import { wrapForImport } from '../../tools/tour/tenant/importing.ts';
 import { eventsOf } from '../custodians/tenant.ts';
 import { pathTo } from '../s3/s3-raw.ts';

@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict';
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
+import { ArchiveWriter, openArchive } from '../../src/backup/repository/archive.ts';
+import { folderRepository } from '../../src/backup/repository/folder.ts';
+import type { Point } from '../../src/backup/repository/point.ts';
+import { listNumbered, pointName } from '../../src/backup/repository/repository.ts';
 import { callOperator } from '../../src/cli/operator-client.ts';
-import { ArchiveWriter, openArchive } from '../../src/operator/backup/repository/archive.ts';
-import { folderRepository } from '../../src/operator/backup/repository/folder.ts';
-import type { Point } from '../../src/operator/backup/repository/point.ts';
-import { listNumbered, pointName } from '../../src/operator/backup/repository/repository.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
-import { ServerSeal } from '../../src/server/seal/server-seal.ts';
+import { ServerSeal } from '../../src/seal/supervisor/server-seal.ts';
 import { type Site, startSite, until } from '../backup/site.ts';
 import { startVolumeSite } from '../ebs/site.ts';
 import { openStage, underKey } from '../orders/stage.ts';

@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { decryptWithIdentities } from '../../src/core/age.ts';
-import type { SealState } from '../../src/operator/seal/state.ts';
+import type { SealState } from '../../src/seal/state.ts';
 
 export const keepers = await Promise.all(
   ['ana', 'ben', 'cho'].map(async (Name) => {

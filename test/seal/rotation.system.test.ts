@@ -11,10 +11,10 @@ import { type DomainState, openDomainState } from '../../src/engine/domain-state
 import { domainKeyOf } from '../../src/engine/protocol/token-header.ts';
 import { rowIsAuthentic } from '../../src/engine/rows.ts';
 import { loadSeal, openByFile } from '../../src/engine/seal/file.ts';
-import { decodeState } from '../../src/operator/domain-keys/state-row.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
 import { viewRowFacts } from '../../src/platform/audit/views/view-rows.ts';
 import type { Row } from '../../src/platform/database/contract.ts';
+import { decodeState } from '../../src/seal/domain-keys/state-row.ts';
 import { startSite, until } from '../backup/site.ts';
 import { credentialsIn, succeeded } from '../support/any-service.ts';
 import { HsmUser } from '../support/cloudhsm.ts';

@@ -8,9 +8,9 @@ import { parseKeyUri } from '../../src/core/pkcs11-uri.ts';
 import { encodeDocument, newFileSlot, type SealDocument } from '../../src/engine/seal/document.ts';
 import { createSealFile, loadSeal, openByFile, requireOpened } from '../../src/engine/seal/file.ts';
 import { hostSecretOf } from '../../src/engine/seal/host-secret.ts';
-import { machineOf } from '../../src/operator/custody-sources.ts';
-import type { NewSlot, SealChange } from '../../src/operator/seal/state.ts';
-import { ServerSeal } from '../../src/server/seal/server-seal.ts';
+import { machineOf } from '../../src/operator/custody/machine.ts';
+import type { NewSlot, SealChange } from '../../src/seal/state.ts';
+import { ServerSeal } from '../../src/seal/supervisor/server-seal.ts';
 import { readVectors } from '../support/vectors.ts';
 import { shareOf, twoOfThree } from './commands.ts';
 

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { initRepository } from '../../src/operator/backup/repository/folder.ts';
+import { initRepository } from '../../src/backup/repository/folder.ts';
 import { until } from '../backup/site.ts';
 import { lockholm } from '../support/command-line.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../support/documents.ts';

@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Log } from '../../src/core/log.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
-import { LiveSettings } from '../../src/server/front/live-settings.ts';
-import { SharedSettings } from '../../src/server/front/shared-settings.ts';
-import type { Settings } from '../../src/server/settings/settings.ts';
+import { LiveSettings } from '../../src/settings/live.ts';
+import type { Settings } from '../../src/settings/settings.ts';
+import { SharedSettings } from '../../src/settings/shared.ts';
 import { HmacAuthenticator } from '../database/hmac-authenticator.ts';
 import { temporaryStore } from '../database/temporary.ts';
 

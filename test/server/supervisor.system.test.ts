@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createSealFile } from '../../src/engine/seal/file.ts';
-import { ServerSeal } from '../../src/server/seal/server-seal.ts';
+import { ServerSeal } from '../../src/seal/supervisor/server-seal.ts';
 
 type Name = 'front' | 'fast' | 'slow';
 const names: readonly Name[] = ['front', 'fast', 'slow'];

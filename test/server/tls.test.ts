@@ -19,8 +19,8 @@ import {
   S3Client,
   UploadPartCommand,
 } from '@aws-sdk/client-s3';
-import { loadSettings } from '../../src/server/settings/settings.ts';
-import { openLocalAuthority } from '../../src/server/tls/local-authority.ts';
+import { openLocalAuthority } from '../../src/operator/tls/local-authority.ts';
+import { loadSettings } from '../../src/settings/settings.ts';
 import { readCredentials } from '../clients/environment.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 

@@ -2,7 +2,7 @@
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ServerSeal } from '../../src/server/seal/server-seal.ts';
+import { ServerSeal } from '../../src/seal/supervisor/server-seal.ts';
 import { startSupervisor } from '../../src/server/supervisor.ts';
 import { programEnvironment } from './environment.ts';
 

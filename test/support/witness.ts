@@ -13,7 +13,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { openStoredLog } from '../../src/cli/audit/stored-log.ts';
 import { parseNote, signatureLine, verifierKey } from '../../src/core/tlog/note.ts';
-import type { Witness } from '../../src/platform/audit/tree/contract.ts';
+import type { Witness } from '../../src/platform/audit/log-tree.ts';
 import { freeAddress } from './free-address.ts';
 import { findProgram } from './programs.ts';
 

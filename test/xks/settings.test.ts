@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { loadSettings } from '../../src/server/settings/settings.ts';
+import { loadSettings } from '../../src/settings/settings.ts';
 
 const load = (flags: Readonly<Record<string, string>>) => () =>
   loadSettings({ flags, env: {}, cwd: import.meta.dirname });

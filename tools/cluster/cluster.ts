@@ -5,9 +5,9 @@ import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileS
 import { join } from 'node:path';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { createSealFile } from '../../src/engine/seal/file.ts';
-import { configSection, credentialsSection } from '../../src/operator/aws-files.ts';
+import { configSection, credentialsSection } from '../../src/operator/accounts/aws-files.ts';
 import { lockDataFolder } from '../../src/platform/database/data-lock.ts';
-import { freeSpace } from '../../src/platform/database/disk-space.ts';
+import { freeSpace } from '../../src/platform/files/disk-space.ts';
 import { readCredentials } from '../../test/clients/environment.ts';
 import { bucketFlags, startLockholmStore, startSeaweedFs } from '../../test/support/buckets.ts';
 import { reservePorts } from '../../test/support/free-address.ts';

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { ListedAccessKeys } from '../../operator/operations/list-access-keys.ts';
+import type { ListedAccessKeys } from '../../operator/accounts/list-access-keys.ts';
 import { parseAccountArgument } from '../id-arguments.ts';
 import { callOperator } from '../operator-client.ts';
 import { printJson, printTable } from '../output.ts';

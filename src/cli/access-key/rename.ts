@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { UpdatedAccessKey } from '../../operator/operations/update-access-key.ts';
+import type { UpdatedAccessKey } from '../../operator/accounts/update-access-key.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';

@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import type { AccessKeySecret } from '../../operator/operations/access-key-secret.ts';
+import type { AccessKeySecret } from '../../operator/accounts/access-key-secret.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { parsePath } from '../path-argument.ts';
 

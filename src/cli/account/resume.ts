@@ -1,10 +1,10 @@
 import { open } from 'node:fs/promises';
 import type { Command } from 'commander';
+import type { ResumeFacts } from '../../backup/operations/resume-account.ts';
+import { describeLaterCalls } from '../../backup/restore/later-calls.ts';
 import { printable } from '../../core/printable.ts';
-import { describeLaterCalls } from '../../operator/backup/restore/later-calls.ts';
-import { laterCallsPath } from '../../operator/data-files.ts';
-import type { ResumeFacts } from '../../operator/operations/resume-account.ts';
-import { ignoreMissing } from '../../platform/database/missing-files.ts';
+import { laterCallsPath } from '../../platform/files/data-files.ts';
+import { ignoreMissing } from '../../platform/files/missing-files.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { Failure } from '../failure.ts';
 import { ask } from '../hsm/prompt.ts';

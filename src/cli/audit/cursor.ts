@@ -2,7 +2,7 @@
 import type { JournalEntry } from '../../platform/audit/contract.ts';
 import { parseEnvelope } from '../../platform/audit/entry.ts';
 import { coalesceRuns } from '../../platform/database/coalesce-runs.ts';
-import { readFileIfExists, replaceFileDurably } from '../../platform/database/durable-file.ts';
+import { readFileIfExists, replaceFileDurably } from '../../platform/files/durable-file.ts';
 import { Failure } from '../failure.ts';
 import { printNotice } from '../output.ts';
 import { type ReadOptions, readJournal } from './journal.ts';

@@ -1,6 +1,6 @@
 /** Reads the journal of a data folder from its files, or through the running node if the journal is in PostgreSQL. */
-import { journalPath, journalTokenPath } from '../../operator/data-files.ts';
-import type { JournalPage, JournalQuery } from '../../operator/operations/read-journal.ts';
+
+import type { JournalPage, JournalQuery } from '../../log/operations/read-journal.ts';
 import type { JournalEntry } from '../../platform/audit/contract.ts';
 import { eventId } from '../../platform/audit/entry.ts';
 import {
@@ -9,7 +9,8 @@ import {
   type ReadOptions,
   readJournalFiles,
 } from '../../platform/audit/journal/read-files.ts';
-import { readFileIfExists } from '../../platform/database/durable-file.ts';
+import { journalPath, journalTokenPath } from '../../platform/files/data-files.ts';
+import { readFileIfExists } from '../../platform/files/durable-file.ts';
 import { callOperator } from '../operator-client.ts';
 
 export type { ReadOptions };

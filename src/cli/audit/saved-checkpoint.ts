@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { type Checkpoint, openCheckpoint } from '../../core/tlog/checkpoint.ts';
 import { TlogError } from '../../core/tlog/merkle.ts';
 import { findCosignature, type Note, parseVerifierKey, type VerifierKey } from '../../core/tlog/note.ts';
-import { readFileIfExists } from '../../platform/database/durable-file.ts';
+import { readFileIfExists } from '../../platform/files/durable-file.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { writePrivateFile } from '../user-state.ts';
 

@@ -1,9 +1,9 @@
 /** Reads the tree from the database of a data folder, or through the running node if it is in PostgreSQL. */
 import { existsSync } from 'node:fs';
-import { journalPath, storePath } from '../../operator/data-files.ts';
+import type { StoredLog } from '../../log/tree/verify.ts';
 import { readRetentionStart } from '../../platform/audit/journal/retention.ts';
-import { TREE_ROW, type TreeRecord, tileId, tileTable, treeTable } from '../../platform/audit/tree/rows.ts';
-import type { StoredLog } from '../../platform/audit/tree/verify.ts';
+import { TREE_ROW, type TreeRecord, tileId, tileTable, treeTable } from '../../platform/audit/tree-rows.ts';
+import { journalPath, storePath } from '../../platform/files/data-files.ts';
 import { RULES_ROW, rulesTable } from '../../platform/service/custodians/rules.ts';
 import { Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';

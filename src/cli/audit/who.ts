@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import type { EventCount } from '../../core/shapes/lockholm.ts';
 import { PERSON_HELP } from '../../custody/person-name.ts';
 import { SUBJECT_HELP } from '../../custody/subject-name.ts';
-import type { ListedAccessKeys } from '../../operator/operations/list-access-keys.ts';
+import type { ListedAccessKeys } from '../../operator/accounts/list-access-keys.ts';
 import { isOwnerCopy } from '../../platform/audit/contract.ts';
 import { parseEvent } from '../../platform/audit/entry.ts';
 import { summarize } from '../../platform/audit/event-summary.ts';

@@ -1,9 +1,9 @@
 /** The options with which commands reach a repository in a bucket, and open its encryption. */
 import type { Command } from 'commander';
-import { RepositoryCipher } from '../../operator/backup/repository/cipher.ts';
-import type { BackupKey, SealState } from '../../operator/seal/state.ts';
+import { RepositoryCipher } from '../../backup/repository/cipher.ts';
 import { BucketClient } from '../../platform/bucket/client.ts';
 import type { BucketSettings } from '../../platform/bucket/settings.ts';
+import type { BackupKey, SealState } from '../../seal/state.ts';
 import { readText } from '../custodians/files.ts';
 import type { StoreSettings } from '../database.ts';
 import { quoteForShell } from '../output.ts';

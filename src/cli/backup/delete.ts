@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { BackupDescription } from '../../operator/operations/describe-backup.ts';
+import type { BackupDescription } from '../../backup/operations/describe-backup.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';

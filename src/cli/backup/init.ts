@@ -1,8 +1,8 @@
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
-import { newBackupId } from '../../operator/backup/record.ts';
-import { initBucketRepository } from '../../operator/backup/repository/bucket.ts';
-import { initRepository } from '../../operator/backup/repository/folder.ts';
+import { newBackupId } from '../../backup/record.ts';
+import { initBucketRepository } from '../../backup/repository/bucket.ts';
+import { initRepository } from '../../backup/repository/folder.ts';
 import { isBucketUrl } from '../../platform/bucket/settings.ts';
 import { print, quoteForShell } from '../output.ts';
 import { parsePath } from '../path-argument.ts';

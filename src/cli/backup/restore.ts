@@ -2,9 +2,9 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { InvalidArgumentError } from 'commander';
+import { bucketRepository } from '../../backup/repository/bucket.ts';
+import type { RestoreMark } from '../../backup/restore/mark.ts';
 import { printable } from '../../core/printable.ts';
-import { bucketRepository } from '../../operator/backup/repository/bucket.ts';
-import type { RestoreMark } from '../../operator/backup/restore/mark.ts';
 import { isBucketUrl } from '../../platform/bucket/settings.ts';
 import { isoTime } from '../../platform/service/operator/shapes.ts';
 import { addStoreOptions, connectToStore } from '../database.ts';
@@ -82,7 +82,7 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
       const client = isBucketUrl(folder) ? openClient(folder, self, settings) : undefined;
       const repository = client && bucketRepository(client, await openCipher(self, settings));
       // These load the services, which the other commands do not need.
-      const { restoreBackup } = await import('../../operator/backup/restore/restore.ts');
+      const { restoreBackup } = await import('../../backup/restore/restore.ts');
       const { allTables: tables } = await import('../../operator/tables.ts');
       const line = progressLine();
       let shown = 0;

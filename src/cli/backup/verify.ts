@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
+import { checkBackup, isLegacyBackup } from '../../backup/legacy/check.ts';
+import { folderRepository } from '../../backup/repository/folder.ts';
+import type { Verified } from '../../backup/verify.ts';
+import { verifyRepository, withProgress } from '../../backup/verify.ts';
+import { verifyBucket, verifyCiphertext } from '../../backup/verify-bucket.ts';
 import { printable } from '../../core/printable.ts';
-import { checkBackup, isLegacyBackup } from '../../operator/backup/legacy/check.ts';
-import { folderRepository } from '../../operator/backup/repository/folder.ts';
-import type { Verified } from '../../operator/backup/verify.ts';
-import { verifyRepository, withProgress } from '../../operator/backup/verify.ts';
-import { verifyBucket, verifyCiphertext } from '../../operator/backup/verify-bucket.ts';
 import { isBucketUrl } from '../../platform/bucket/settings.ts';
 import { isoTime } from '../../platform/service/operator/shapes.ts';
 import { EXIT_INCOMPLETE, Failure } from '../failure.ts';

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
+import type { Custodians } from '../../operator/custodians/operations/describe-custodians.ts';
 import { rulesInWords, settingsInWords } from '../../operator/custodians/words.ts';
-import type { Custodians } from '../../operator/operations/describe-custodians.ts';
 import { needsReview } from '../../platform/service/custodians/actions.ts';
 import { isoTime } from '../../platform/service/operator/shapes.ts';
 import { callOperator } from '../operator-client.ts';

@@ -8,7 +8,7 @@ import { withDistinctAliases } from '../../custody/report/overview.ts';
 import { type PackedReport, packReport, unpackReport } from '../../custody/report/packed.ts';
 import type { Report } from '../../custody/report/report.ts';
 import { mergePages, signedReportFile } from '../../custody/report/signed.ts';
-import { replaceFileDurably } from '../../platform/database/durable-file.ts';
+import { replaceFileDurably } from '../../platform/files/durable-file.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { print, printJson, printNotice } from '../output.ts';
 import { progressLine } from '../progress.ts';

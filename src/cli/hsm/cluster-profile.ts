@@ -1,8 +1,8 @@
 /** A user's saved settings for a cluster (docs/use/hsm.md, "Saved profiles"). A profile contains no secret. */
 import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
-import { readFileIfExists } from '../../platform/database/durable-file.ts';
-import { ignoreMissing } from '../../platform/database/missing-files.ts';
+import { readFileIfExists } from '../../platform/files/durable-file.ts';
+import { ignoreMissing } from '../../platform/files/missing-files.ts';
 import type { HsmClusters } from '../../services/cloudhsm/operator/list-hsm-clusters.ts';
 import { Failure } from '../failure.ts';
 import { askServer } from '../operator-client.ts';

@@ -3,7 +3,7 @@
  * unlock, an attacker or a restore put old files back, and deleted users and keys may exist again.
  */
 import type { HsmConnection } from '../../hsm/client/connection.ts';
-import { readFileIfExists } from '../../platform/database/durable-file.ts';
+import { readFileIfExists } from '../../platform/files/durable-file.ts';
 import { statePath, writePrivateFile } from '../user-state.ts';
 
 const HSM_ID = /^hsm-[0-9a-zA-Z]+$/;

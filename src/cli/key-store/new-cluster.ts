@@ -13,7 +13,7 @@ import { certifyCluster } from '../../hsm/client/one-time-ca.ts';
 import { randomPassword } from '../../hsm/client/password.ts';
 import { publicKeyOfCode } from '../../hsm/client/unlock.ts';
 import { hsmStates, modes } from '../../hsm/protocol/values.ts';
-import { syncFolder } from '../../platform/database/durable-file.ts';
+import { syncFolder } from '../../platform/files/durable-file.ts';
 import type { ApiClient } from '../api-client.ts';
 import { Failure } from '../failure.ts';
 import { savePin } from '../hsm/cluster-key/pins.ts';

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { OrderDescription } from '../../operator/orders/operations/describe-orders.ts';
+import type { OrderDescription } from '../../orders/operations/describe-orders.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson, printTable } from '../output.ts';
 import { addServerOptions } from '../program.ts';

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { ItemDescription, OrderDescription } from '../../operator/orders/operations/describe-orders.ts';
+import type { ItemDescription, OrderDescription } from '../../orders/operations/describe-orders.ts';
 import { parseOrderArgument } from '../id-arguments.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printFacts, printJson, printLines } from '../output.ts';

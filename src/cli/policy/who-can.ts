@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { PERSON_HELP } from '../../custody/person-name.ts';
 import { SUBJECT_HELP } from '../../custody/subject-name.ts';
-import type { ListedAccess } from '../../operator/operations/list-access.ts';
+import type { ListedAccess } from '../../operator/custody/list-access.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson, printTable } from '../output.ts';
 import { entriesOfPerson } from '../person-filter.ts';

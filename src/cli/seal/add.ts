@@ -1,5 +1,5 @@
 import { Argument, type Command } from 'commander';
-import type { NewSlot, SealState } from '../../operator/seal/state.ts';
+import type { NewSlot, SealState } from '../../seal/state.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';

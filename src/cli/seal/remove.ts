@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { SealState } from '../../operator/seal/state.ts';
+import type { SealState } from '../../seal/state.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { callOperator } from '../operator-client.ts';
 import { printJson } from '../output.ts';

@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { exposedAfterRotation } from '../../custody/seal-exposures.ts';
 import type { Status } from '../../operator/operations/get-status.ts';
-import type { SealState } from '../../operator/seal/state.ts';
+import type { SealState } from '../../seal/state.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { askServer, callOperator } from '../operator-client.ts';

@@ -1,11 +1,6 @@
 /** A report's statements about the log's checkpoint and its witnesses. */
 import { TlogError } from '../../core/tlog/merkle.ts';
-import {
-  hasCosigned,
-  type LogTree,
-  type WitnessState,
-  witnessName,
-} from '../../platform/audit/tree/contract.ts';
+import { hasCosigned, type LogTree, type WitnessState, witnessName } from '../../platform/audit/log-tree.ts';
 import { toIsoTime } from '../basis.ts';
 import { ONLY_IN_LOG } from './headline.ts';
 import { joinWords } from './party-names.ts';

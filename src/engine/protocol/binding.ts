@@ -2,8 +2,9 @@
  * A binding is the purpose of a token, and the associated data of its encryption. Encoded as u8 version, then each
  * field in this order as u8 length and UTF-8 bytes. See docs/formats/token.md.
  */
+
+import { FrameError } from '../../wire/codec.ts';
 import type { DomainState } from '../domain-state.ts';
-import { FrameError } from './codec.ts';
 
 export const tokenKinds = [
   'key-material',

@@ -3,9 +3,9 @@
  * socket pair is replaced.
  */
 import type { Socket } from 'node:net';
-import { type Field, FrameError, type Reader, text, u8, Writer } from './codec.ts';
-import { FrameSocket } from './frame-socket.ts';
-import { ERROR_CODE, writeFrame } from './frames.ts';
+import { type Field, FrameError, type Reader, text, u8, Writer } from '../../wire/codec.ts';
+import { FrameSocket } from '../../wire/frame-socket.ts';
+import { ERROR_CODE, writeFrame } from '../../wire/frames.ts';
 import { EngineError, engineErrorCodes, type MessageName, messages, type ReplyOf } from './messages.ts';
 
 export type Hello = ReplyOf<'hello'>;

@@ -8,7 +8,19 @@
  */
 
 import { CodedError } from '../../core/errors.ts';
-import { bytes, type FieldType, flag, list, optional, secret, struct, text, u8, u32, u64 } from './codec.ts';
+import {
+  bytes,
+  type FieldType,
+  flag,
+  list,
+  optional,
+  secret,
+  struct,
+  text,
+  u8,
+  u32,
+  u64,
+} from '../../wire/codec.ts';
 
 const empty = struct({});
 const row = { table: text, id: text, version: u64, content: bytes } as const;

@@ -2,7 +2,7 @@
  * The messages between engines, over a socket pair of their own. Only these messages contain the root key. Either
  * end may send first; `taken` answers the other two and repeats their request id.
  */
-import { bytes, struct, u64 } from './codec.ts';
+import { bytes, struct, u64 } from '../../wire/codec.ts';
 
 export const peerMessages = {
   /** The first message from an engine that holds the root key. `blob` is the current domain state, or empty. */

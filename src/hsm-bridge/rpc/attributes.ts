@@ -1,5 +1,5 @@
 /** Converts attributes between p11-kit's encoding and that of HSMs. Applications must have 64 bits. */
-import type { Reader, Writer } from '../../engine/protocol/codec.ts';
+
 import {
   type AttributeKind,
   attributeKind,
@@ -9,6 +9,7 @@ import {
   type Template,
 } from '../../hsm/protocol/attributes.ts';
 import { CKA, results } from '../../pkcs11/constants.ts';
+import type { Reader, Writer } from '../../wire/codec.ts';
 import { CallError, type ResultName } from '../errors.ts';
 import { type Argument, NULL_LENGTH, type Returned, readBytes } from './values.ts';
 

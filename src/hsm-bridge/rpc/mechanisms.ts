@@ -1,6 +1,7 @@
 /** Converts mechanisms from p11-kit's encoding to that of HSMs. */
-import type { Reader } from '../../engine/protocol/codec.ts';
+
 import { type Hash, hashes, type Mechanism, mechanisms, type Scheme } from '../../hsm/protocol/mechanisms.ts';
+import type { Reader } from '../../wire/codec.ts';
 import { CallError } from '../errors.ts';
 import { type Argument, NULL_LENGTH, readBytes, readNumber } from './values.ts';
 

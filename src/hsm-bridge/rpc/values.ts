@@ -1,5 +1,5 @@
 /** The values in p11-kit's messages (docs/formats/p11-kit-rpc.md). Each has letters in the signature of its message. */
-import type { Reader, Writer } from '../../engine/protocol/codec.ts';
+import type { Reader, Writer } from '../../wire/codec.ts';
 
 export interface Argument<T> {
   readonly signature: string;

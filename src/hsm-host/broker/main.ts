@@ -3,9 +3,9 @@
  * the data of calls. It exits once no HSM is connected, so that a locked cluster leaves no PIN and no session behind.
  */
 import type { Socket } from 'node:net';
-import { createLog, errorOrigin } from '../../engine/protocol/log.ts';
-import { exitWithParent } from '../../engine/protocol/parent.ts';
 import { Link } from '../../hsm/protocol/link.ts';
+import { exitWithParent } from '../../wire/parent.ts';
+import { createLog, errorOrigin } from '../../wire/process-log.ts';
 import { Broker } from './broker.ts';
 import type { ToBroker } from './process.ts';
 

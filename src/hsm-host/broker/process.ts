@@ -2,12 +2,12 @@
 import { spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { programFile } from '../../core/program-file.ts';
-import type { Log } from '../../engine/protocol/log.ts';
 import type { TokenSettings } from '../../pkcs11/token.ts';
 import { defaultBackoff } from '../../platform/processes/backoff.ts';
 import { Child } from '../../platform/processes/child.ts';
 import { killHung, type LivenessTimes } from '../../platform/processes/liveness.ts';
 import { makePair } from '../../platform/processes/socket-pair.ts';
+import type { Log } from '../../wire/process-log.ts';
 
 /** `connect` carries a socket. The answer to `ping` is the broker's only message. */
 export type ToBroker =

@@ -5,7 +5,7 @@
  */
 import { type KeyObject, randomBytes } from 'node:crypto';
 import { GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../core/gcm.ts';
-import { bytes, FrameError, struct, Writer } from '../../engine/protocol/codec.ts';
+import { bytes, FrameError, struct, Writer } from '../../wire/codec.ts';
 import { kinds } from '../files/objects.ts';
 import { type Change, decodeChanges, encodeChanges } from '../files/vault.ts';
 import { AES_KEY_SIZE } from '../keys/keys.ts';

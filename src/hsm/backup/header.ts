@@ -14,7 +14,7 @@ import {
   text,
   u8,
   Writer,
-} from '../../engine/protocol/codec.ts';
+} from '../../wire/codec.ts';
 import { HsmError } from '../protocol/errors.ts';
 
 const MAGIC = Buffer.from('LKHSMBK1');

@@ -1,6 +1,6 @@
 /** The host's end of the link with an HSM (protocol/host-messages.ts). */
 import type { Socket } from 'node:net';
-import type { FieldType } from '../../engine/protocol/codec.ts';
+import type { FieldType } from '../../wire/codec.ts';
 import { toHost, toHsm } from '../protocol/host-messages.ts';
 import { Link, routesOf } from '../protocol/link.ts';
 

@@ -18,7 +18,7 @@ import {
   u32,
   u64,
   Writer,
-} from '../../engine/protocol/codec.ts';
+} from '../../wire/codec.ts';
 import { template } from '../protocol/attributes.ts';
 
 const privateKey: Field<KeyObject> = {

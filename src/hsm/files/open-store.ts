@@ -1,6 +1,6 @@
 /** Opens the store, and checks that nothing was altered and that it is not older than the host's rollback mark. */
 import type { KeyObject } from 'node:crypto';
-import { errorOrigin, type Log } from '../../engine/protocol/log.ts';
+import { errorOrigin, type Log } from '../../wire/process-log.ts';
 import type { SealedBackup } from '../backup/backup.ts';
 import { isHeaderAuthentic } from '../backup/header.ts';
 import type { Mark } from '../client/host-link.ts';

@@ -13,7 +13,7 @@ import {
   u8,
   u64,
   Writer,
-} from '../../engine/protocol/codec.ts';
+} from '../../wire/codec.ts';
 import type { StoreFile } from './file.ts';
 
 const superblock = struct({

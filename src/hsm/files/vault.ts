@@ -2,7 +2,7 @@
  * The objects of an open store in memory, each with its last change and the position of its record. Replication and
  * rollback marks are left to the caller (UnlockedHsm.commit).
  */
-import { type FieldType, list, Reader, struct, Writer } from '../../engine/protocol/codec.ts';
+import { type FieldType, list, Reader, struct, Writer } from '../../wire/codec.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { change } from '../protocol/peer-messages.ts';
 import type { LogRecord, RecordRef } from './log.ts';

@@ -4,7 +4,7 @@
  */
 import type { Socket } from 'node:net';
 import { setTimeout as wait } from 'node:timers/promises';
-import type { FieldType } from '../../engine/protocol/codec.ts';
+import type { FieldType } from '../../wire/codec.ts';
 import type { DeviceKey } from '../files/objects.ts';
 import { toBroker } from '../protocol/broker-messages.ts';
 import { HsmError } from '../protocol/errors.ts';

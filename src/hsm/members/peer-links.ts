@@ -4,7 +4,7 @@
 import type { KeyObject, X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { connect, TLSSocket } from 'node:tls';
-import { errorOrigin, type Log } from '../../engine/protocol/log.ts';
+import { errorOrigin, type Log } from '../../wire/process-log.ts';
 import type { Change } from '../files/vault.ts';
 import { peerChain, spkiOf } from '../protocol/chain.ts';
 import { HsmError } from '../protocol/errors.ts';

@@ -7,17 +7,9 @@
  * - `template`: a `template` field, without nested templates. An empty template has no bytes.
  * - `bytes`: as in PKCS #11.
  */
-import {
-  bytes,
-  type FieldType,
-  FrameError,
-  list,
-  Reader,
-  struct,
-  u32,
-  Writer,
-} from '../../engine/protocol/codec.ts';
+
 import { CKA } from '../../pkcs11/constants.ts';
+import { bytes, type FieldType, FrameError, list, Reader, struct, u32, Writer } from '../../wire/codec.ts';
 import { HsmError } from './errors.ts';
 
 export const template = list(struct({ type: u32, value: bytes }));

@@ -2,7 +2,7 @@
  * The requests of an HSM to the broker, the process that has loaded the PKCS #11 module of its device (link.ts). Keys
  * are named by their labels in the token. Every failure of the device is the error `device`.
  */
-import { bytes, flag, list, struct, text, u32 } from '../../engine/protocol/codec.ts';
+import { bytes, flag, list, struct, text, u32 } from '../../wire/codec.ts';
 import { define, empty } from './link.ts';
 
 const key = { label: text } as const;

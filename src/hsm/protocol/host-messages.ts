@@ -2,7 +2,7 @@
  * The messages between host and HSM over their link (link.ts). The operator controls the host, so no message contains
  * a key in clear; the key of a backup is wrapped like the storage key.
  */
-import { bytes, flag, list, optional, struct, text, u8, u32, u64 } from '../../engine/protocol/codec.ts';
+import { bytes, flag, list, optional, struct, text, u8, u32, u64 } from '../../wire/codec.ts';
 import { define, empty } from './link.ts';
 
 /** A position in the log: the number of records, and the tag of the last one. */

@@ -4,17 +4,9 @@
  * hsmErrorCodes, and a message.
  */
 import type { Socket } from 'node:net';
-import {
-  type Field,
-  type FieldType,
-  FrameError,
-  type Reader,
-  struct,
-  text,
-  u8,
-} from '../../engine/protocol/codec.ts';
-import { FrameSocket } from '../../engine/protocol/frame-socket.ts';
-import { ERROR_CODE } from '../../engine/protocol/frames.ts';
+import { type Field, type FieldType, FrameError, type Reader, struct, text, u8 } from '../../wire/codec.ts';
+import { FrameSocket } from '../../wire/frame-socket.ts';
+import { ERROR_CODE } from '../../wire/frames.ts';
 import { HsmError, hsmErrorCodes } from './errors.ts';
 
 const REPLY = 128;

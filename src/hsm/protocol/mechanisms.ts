@@ -1,6 +1,7 @@
 /** The mechanisms of HSMs (PKCS #11 v3.1, section 6), with their parameters and curves. */
-import { bytes, type FieldType, optional, struct, u32 } from '../../engine/protocol/codec.ts';
+
 import { CKG, CKK, CKM } from '../../pkcs11/constants.ts';
+import { bytes, type FieldType, optional, struct, u32 } from '../../wire/codec.ts';
 import type { WrapMechanism } from './values.ts';
 
 /** `type` is a CKM number. The other members are those of its parameter, and all others MUST be absent. */

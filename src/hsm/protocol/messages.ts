@@ -5,17 +5,7 @@
  * `who` is the role that may send a message (`anyone` needs no login), and `when` is the state that the HSM must be in.
  * Times are milliseconds since 1970, handles are 16 hexadecimal digits, and hashes are SHA-256.
  */
-import {
-  bytes,
-  type FieldType,
-  flag,
-  list,
-  struct,
-  text,
-  u8,
-  u32,
-  u64,
-} from '../../engine/protocol/codec.ts';
+import { bytes, type FieldType, flag, list, struct, text, u8, u32, u64 } from '../../wire/codec.ts';
 import { template } from './attributes.ts';
 import { define as defineMessage, empty, type Form } from './link.ts';
 import { mechanism } from './mechanisms.ts';

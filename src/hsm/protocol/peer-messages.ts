@@ -3,7 +3,7 @@
  * members authenticate with their identity keys, so hosts and networks see only ciphertext. Both ends can send
  * requests.
  */
-import { bytes, flag, list, struct, text, u8, u32, u64 } from '../../engine/protocol/codec.ts';
+import { bytes, flag, list, struct, text, u8, u32, u64 } from '../../wire/codec.ts';
 import { define, empty } from './link.ts';
 
 /** The ALPN name of this protocol within TLS (RFC 7301). */

@@ -4,7 +4,7 @@
  * valid for years, because it is verified at the time that it states.
  */
 import { verify, type X509Certificate } from 'node:crypto';
-import { bytes, FrameError, Reader, struct, text, Writer } from '../../engine/protocol/codec.ts';
+import { bytes, FrameError, Reader, struct, text, Writer } from '../../wire/codec.ts';
 import {
   certificateFingerprint,
   checkChain,

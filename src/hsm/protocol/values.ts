@@ -1,5 +1,5 @@
 /** The values in messages, and their limits. */
-import { bytes, flag, list, text, u8, u32, u64 } from '../../engine/protocol/codec.ts';
+import { bytes, flag, list, text, u8, u32, u64 } from '../../wire/codec.ts';
 
 /**
  * The states of an HSM.

@@ -7,6 +7,8 @@ import { DAY_MS } from '../../core/clock.ts';
 import { ServiceError, validationError } from '../../core/errors.ts';
 import { assertDefined } from '../../core/ids.ts';
 import type { JsonObject } from '../../core/json.ts';
+import { ensureIdentity } from '../../log/identity.ts';
+import type { ServerTree } from '../../log/tree/tree.ts';
 import { listAccounts } from '../../platform/auth/accounts.ts';
 import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../platform/database/table.ts';
@@ -29,9 +31,7 @@ import {
   operatorOperation,
 } from '../../platform/service/operator/operation.ts';
 import { isoTime, structure, text } from '../../platform/service/operator/shapes.ts';
-import { rulesRolledBack } from '../domain-keys/errors.ts';
-import { ensureIdentity } from '../identity.ts';
-import type { ServerTree } from '../tree/tree.ts';
+import { rulesRolledBack } from '../../seal/domain-keys/errors.ts';
 import { quorumFor, refused } from './quorum.ts';
 
 export interface GateParts {

@@ -2,7 +2,7 @@
 import type { HttpHead } from '../../core/http-head.ts';
 import type { Log } from '../../core/log.ts';
 import { Counters } from '../../platform/api/counters.ts';
-import { type EventParts, encodeServerEvent } from '../server-event.ts';
+import { type EventParts, encodeServerEvent } from '../../platform/service/server-event.ts';
 
 const PERIOD_MS = 60_000;
 const MAX_GROUPS = 32;

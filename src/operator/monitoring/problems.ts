@@ -3,7 +3,7 @@
  * alert rules and docs/operate/alerts.md all derive from this table. A row without a detector is a type error (monitor.ts).
  */
 
-import { treeProblems } from '../tree/problems.ts';
+import { treeProblems } from '../../log/problems.ts';
 
 export interface ProblemRow {
   /** `unready` and `degraded` appear in health checks, and their alerts are critical. */

@@ -1,8 +1,10 @@
+import { backupStatusShape } from '../../backup/status.ts';
 import type { Declared } from '../../custody/declarations.ts';
 import { type Engine, EngineError } from '../../engine/protocol/messages.ts';
+import { checkpointShape, describeCheckpoint } from '../../log/operations/tree.ts';
 import { listAccounts } from '../../platform/auth/accounts.ts';
-import type { JobStatus } from '../../platform/database/job-runner.ts';
 import { isAlive } from '../../platform/database/nodes.ts';
+import type { JobStatus } from '../../platform/jobs/job-runner.ts';
 import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
 import {
   count,
@@ -13,11 +15,9 @@ import {
   text,
   type ValueOf,
 } from '../../platform/service/operator/shapes.ts';
+import { hasKeyInClearIn, sealShape } from '../../seal/state.ts';
 import { hsmStatusMembers } from '../../services/cloudhsm/index.ts';
-import { backupStatusShape } from '../backup/status.ts';
 import type { OperatorParts, ServerFacts } from '../parts.ts';
-import { hasKeyInClearIn, sealShape } from '../seal/state.ts';
-import { checkpointShape, describeCheckpoint } from '../tree/operations.ts';
 
 export type Status = ValueOf<typeof output>;
 

@@ -1,10 +1,10 @@
 /** Erases deleted rows from the store's files, and reports failures to the operator. */
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
-import { errorOrigin, type Log } from '../../engine/protocol/log.ts';
+import { errorOrigin, type Log } from '../../wire/process-log.ts';
+import { replaceFileDurably } from '../files/durable-file.ts';
 import { coalesceRuns } from './coalesce-runs.ts';
 import { type Store, StoreError } from './contract.ts';
-import { replaceFileDurably } from './durable-file.ts';
 
 export interface Eraser {
   /** Concurrent calls share one run. A failure is logged before the call rejects. */

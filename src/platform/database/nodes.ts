@@ -1,6 +1,6 @@
 /** The rows by which the nodes of one database know each other and their leader: docs/formats/nodes.md. */
 
-import type { JobStatus } from './job-runner.ts';
+import type { JobStatus } from '../jobs/job-runner.ts';
 import type { Rows, Stored } from './rows-contract.ts';
 import { scanAll } from './scan-all.ts';
 import { defineTable } from './table.ts';

@@ -1,7 +1,7 @@
 /** One child process that is kept running. Closing its IPC channel stops it. */
 import type { ChildProcess, Serializable } from 'node:child_process';
 import type { Socket } from 'node:net';
-import type { Log } from '../../engine/protocol/log.ts';
+import type { Log } from '../../wire/process-log.ts';
 import { Backoff, type BackoffOptions } from './backoff.ts';
 
 export interface ChildPlan {

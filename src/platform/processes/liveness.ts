@@ -4,7 +4,7 @@
  * like a hang.
  */
 import { readFileSync } from 'node:fs';
-import type { Log } from '../../engine/protocol/log.ts';
+import type { Log } from '../../wire/process-log.ts';
 
 export interface LivenessTimes {
   readonly everyMs: number;

@@ -56,12 +56,12 @@ function sandboxFlags(folders: readonly string[], packages: readonly string[] = 
 const ENGINE_PACKAGES = ['@noble/curves', '@noble/post-quantum'];
 
 /** Returns Node's flags that let an engine read only its own source and its cryptographic libraries. */
-export const engineFlags = (): readonly string[] => sandboxFlags(['core', 'engine'], ENGINE_PACKAGES);
+export const engineFlags = (): readonly string[] => sandboxFlags(['core', 'wire', 'engine'], ENGINE_PACKAGES);
 
 /** Returns Node's flags that let an HSM read only its own source and its libraries for curves and ASN.1. */
 export const hsmFlags = (): readonly string[] =>
   sandboxFlags(
-    ['core', 'pkcs11/constants.ts', 'engine', 'hsm'],
+    ['core', 'wire', 'pkcs11/constants.ts', 'engine', 'hsm'],
     ['@noble/curves', '@peculiar/asn1-csr', '@peculiar/asn1-schema', '@peculiar/asn1-x509'],
   );
 

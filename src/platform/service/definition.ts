@@ -11,9 +11,9 @@ import type { QueryService } from '../api/aws-query/protocol.ts';
 import type { Protocol } from '../api/protocol.ts';
 import type { Authenticator, FormAuthenticator } from '../auth/authenticator.ts';
 import type { SigV4Policy } from '../auth/sigv4/verifier.ts';
-import type { JobHandler } from '../database/job-runner.ts';
 import type { Stored } from '../database/rows-contract.ts';
 import type { FileRef, Table } from '../database/table.ts';
+import type { JobHandler } from '../jobs/job-runner.ts';
 import type { Effect, Effects } from './effects.ts';
 import type { InitSection } from './init/section.ts';
 import type { OperationRow } from './operation.ts';
@@ -48,7 +48,7 @@ export interface ServiceDefinition<Deps = unknown, Started extends Deps = Deps> 
   readonly content: ServiceContent<Started> | 'none';
   /** Loads the service's sections of init files. Import them dynamically, because their schemas are slow to load. */
   readonly init: (() => Promise<readonly InitSection[]>) | 'none';
-  /** Returns the handlers of durable jobs, by kind (platform/database/job-record.ts). */
+  /** Returns the handlers of durable jobs, by kind (platform/jobs/job-record.ts). */
   jobs(started: Started): Readonly<Record<string, JobHandler>>;
   /** Returns the operations that the service adds to the operator's socket. */
   operatorOperations(started: Started): readonly OperatorOperation[];

@@ -1,8 +1,8 @@
 /** Typed durable jobs. `Jobs` maps each kind to its payload; both are stored, so neither may be renamed. */
 
 import type { JsonObject } from '../../core/json.ts';
-import { type JobHandler, schedule } from '../database/job-runner.ts';
 import type { RowsChange } from '../database/rows-contract.ts';
+import { type JobHandler, schedule } from '../jobs/job-runner.ts';
 
 /** Returns a function that builds the change that schedules a job. `due` is in milliseconds since the epoch. */
 export const schedulerOf =

@@ -9,14 +9,14 @@ import type { Device } from '../../hsm-host/devices.ts';
 import type { HsmHosts } from '../../hsm-host/hosts.ts';
 import type { VolumeClient } from '../../volume-host/client.ts';
 import type { AccountLog, ServerJournal } from '../audit/contract.ts';
+import type { LogTree } from '../audit/log-tree.ts';
 import type { Audit } from '../audit/open-audit.ts';
-import type { LogTree } from '../audit/tree/contract.ts';
 import type { Authorizer } from '../auth/authorizer.ts';
 import type { SessionKeys } from '../auth/session.ts';
-import type { ClockGuard } from '../database/clock-guard.ts';
-import type { FreeSpace } from '../database/disk-space.ts';
-import type { LeaderWork } from '../database/leader.ts';
 import type { ChangeFeed, Rows } from '../database/rows-contract.ts';
+import type { FreeSpace } from '../files/disk-space.ts';
+import type { ClockGuard } from '../jobs/clock-guard.ts';
+import type { LeaderWork } from '../jobs/leader.ts';
 import type { DataKeys } from './data-keys.ts';
 import type { ServiceDefinition } from './definition.ts';
 import type { EventsOf } from './events.ts';
@@ -117,7 +117,7 @@ export interface AllowedProxy {
   readonly timeoutMs: number | undefined;
 }
 
-/** The settings that services read. server/settings/settings.ts defines them. */
+/** The settings that services read. settings/settings.ts defines them. */
 export interface ServiceSettings {
   /** Absolute, or `:memory:`. */
   readonly data: string;

@@ -5,9 +5,9 @@ import { HttpListener, type ListenerOptions } from '../../platform/api/http/list
 import type { Reply } from '../../platform/api/protocol.ts';
 import type { Authenticator } from '../../platform/auth/authenticator.ts';
 import { services } from '../../services/index.ts';
+import { CONSOLE_ADDRESS } from '../../settings/console.ts';
+import type { Settings } from '../../settings/settings.ts';
 import { explainListenError, ListenError, listenOn, localEndpoint } from '../endpoint.ts';
-import { CONSOLE_ADDRESS } from '../settings/console.ts';
-import type { Settings } from '../settings/settings.ts';
 import type { ConsoleConfig } from './config.ts';
 import { consoleProtocols } from './protocols.ts';
 import { ConsoleSite, securityHeaders } from './site.ts';

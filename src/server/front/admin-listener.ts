@@ -4,8 +4,8 @@ import { createServer, type IncomingMessage, type RequestListener } from 'node:h
 import type { AddressInfo } from 'node:net';
 import { healthReply } from '../../platform/api/http/http-replies.ts';
 import type { Reply } from '../../platform/api/protocol.ts';
+import type { ListenAddress } from '../../settings/settings.ts';
 import { explainListenError, listenOn, localEndpoint } from '../endpoint.ts';
-import type { ListenAddress } from '../settings/settings.ts';
 import { startMetrics } from './metrics.ts';
 import type { Monitoring } from './monitoring.ts';
 

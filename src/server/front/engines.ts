@@ -3,9 +3,9 @@ import type { Socket } from 'node:net';
 import type { Log } from '../../core/log.ts';
 import { EngineClient } from '../../engine/protocol/client.ts';
 import type { Lane } from '../../engine/protocol/ipc.ts';
-import type { Domain } from '../../operator/domain-keys/domain.ts';
 import { EngineWatch } from '../../operator/engine-watch.ts';
 import type { Audit } from '../../platform/audit/open-audit.ts';
+import type { Domain } from '../../seal/domain-keys/domain.ts';
 
 export interface EngineObservers {
   readonly sessions: Audit['sessions'];

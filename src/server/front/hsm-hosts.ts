@@ -5,10 +5,10 @@ import { HostClient } from '../../hsm-host/client.ts';
 import { HsmHosts } from '../../hsm-host/hosts.ts';
 import { serverIdentity } from '../../hsm-host/preshared-key.ts';
 import { RemoteHost } from '../../hsm-host/remote-host.ts';
-import { ensureIdentity } from '../../operator/identity.ts';
+import { ensureIdentity } from '../../log/identity.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
-import { type HsmHostSetting, remoteHsmHosts } from '../settings/hsm-hosts.ts';
-import type { Settings } from '../settings/settings.ts';
+import { type HsmHostSetting, remoteHsmHosts } from '../../settings/hsm-hosts.ts';
+import type { Settings } from '../../settings/settings.ts';
 
 /** `requestLocal` asks the supervisor for a socket to the host on this machine. */
 export function createHsmHosts(settings: Settings, requestLocal: () => void, log: Log): HsmHosts {

@@ -1,14 +1,14 @@
 /** The Prometheus metrics (docs/operate/monitoring.md). Label values MUST come from fixed sets, never from a tenant's input. */
 
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
+import { oldestVolumeCapture } from '../../backup/volumes/captures.ts';
 import { lockholmVersion } from '../../cli/version.ts';
 import { lanes } from '../../engine/protocol/ipc.ts';
 import { hsmStates } from '../../hsm/protocol/values.ts';
-import { oldestVolumeCapture } from '../../operator/backup/volumes/captures.ts';
 import type { Inspection } from '../../operator/monitoring/monitor.ts';
 import { problemKinds } from '../../operator/monitoring/problems.ts';
 import type { CallObserver } from '../../platform/api/pipeline.ts';
-import { hasCosigned } from '../../platform/audit/tree/contract.ts';
+import { hasCosigned } from '../../platform/audit/log-tree.ts';
 import { OPERATOR_SERVICE } from '../../platform/auth/authorizer.ts';
 import { isAlive } from '../../platform/database/nodes.ts';
 import { deviceStates } from '../../services/cloudhsm/index.ts';

@@ -1,21 +1,21 @@
 /** Connects each kind of problem (operator/monitoring/problems.ts) to the part of the server that detects it. */
 
 import { setTimeout as delay } from 'node:timers/promises';
+import { listBackups } from '../../backup/record.ts';
+import { type CapturedDisk, capturedTimes } from '../../backup/volumes/captures.ts';
 import { DAY_MS } from '../../core/clock.ts';
-import { listBackups } from '../../operator/backup/record.ts';
-import { type CapturedDisk, capturedTimes } from '../../operator/backup/volumes/captures.ts';
-import { journalPath, objectsPath } from '../../operator/data-files.ts';
-import { lossAcceptedAt } from '../../operator/lost-commits.ts';
+import { lossAcceptedAt } from '../../log/lost-commits.ts';
+import type { TreeStatus } from '../../log/tree/tree.ts';
 import { FailedAuthentication } from '../../operator/monitoring/failed-authentication.ts';
 import { type Detectors, Monitor } from '../../operator/monitoring/monitor.ts';
-import type { SealState } from '../../operator/seal/state.ts';
-import type { TreeStatus } from '../../operator/tree/tree.ts';
-import { witnessName } from '../../platform/audit/tree/contract.ts';
-import { DiskSpaceMonitor, type FreeSpace, freeSpace } from '../../platform/database/disk-space.ts';
+import type { Tls } from '../../operator/tls/tls.ts';
+import { witnessName } from '../../platform/audit/log-tree.ts';
+import { journalPath, objectsPath } from '../../platform/files/data-files.ts';
+import { DiskSpaceMonitor, type FreeSpace, freeSpace } from '../../platform/files/disk-space.ts';
 import { isReviewOverdue, listActions } from '../../platform/service/custodians/actions.ts';
+import type { SealState } from '../../seal/state.ts';
 import { type HsmInventory, hsmInventory } from '../../services/cloudhsm/index.ts';
 import type { VolumeReply } from '../../volume-host/messages.ts';
-import type { Tls } from '../tls/tls.ts';
 import type { Services } from './services.ts';
 import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
 import type { Unsealed } from './unseal.ts';
@@ -99,7 +99,7 @@ function detectorsOf(
   const inLastWeek = (time = 0) =>
     time > clock.now() - 7 * DAY_MS ? `last at ${new Date(time).toISOString()}` : undefined;
   return {
-    // A sealed server has no front, so the supervisor reports this (server/seal/sealed.ts).
+    // A sealed server has no front, so the supervisor reports this (server/sealed.ts).
     Sealed: () => undefined,
     Starting: () => (server.isStarting() ? 'the server is starting' : undefined),
     DatabaseUnavailable: () => services.catchUp?.problem,

@@ -4,9 +4,9 @@ import { hostname } from 'node:os';
 import { lockholmVersion } from '../../cli/version.ts';
 import { isLoopback } from '../../core/loopback.ts';
 import { recordNodeHost } from '../../custody/node-hosts.ts';
-import { machineOf } from '../../operator/custody-sources.ts';
-import { Election } from '../../platform/database/election.ts';
+import { machineOf } from '../../operator/custody/machine.ts';
 import type { NodeFacts } from '../../platform/database/nodes.ts';
+import { Election } from '../../platform/jobs/election.ts';
 import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
 import type { Unsealed } from './unseal.ts';
 

@@ -1,13 +1,13 @@
 /** The differences of a front that is one node of several: docs/operate/several-nodes.md. */
 import { setTimeout as delay } from 'node:timers/promises';
+import { awaitsRestore } from '../../backup/restore/target-store.ts';
 import { connectToStore } from '../../cli/database.ts';
 import type { Log } from '../../core/log.ts';
-import { awaitsRestore } from '../../operator/backup/restore/target-store.ts';
-import { lastCommitPath } from '../../operator/data-files.ts';
 import type { PostgresStore } from '../../platform/database/postgres/store.ts';
+import { lastCommitPath } from '../../platform/files/data-files.ts';
 import { rulesTable } from '../../platform/service/custodians/rules.ts';
+import type { Settings } from '../../settings/settings.ts';
 import { answerProbes } from '../probes.ts';
-import type { Settings } from '../settings/settings.ts';
 import { isOutage } from './outage.ts';
 
 const POLL_MS = 500;

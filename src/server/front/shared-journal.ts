@@ -1,14 +1,14 @@
 /** Connects the journal in PostgreSQL with a node's store, leader and data folder. */
 import { randomBytes } from 'node:crypto';
 import { rm } from 'node:fs/promises';
-import { journalTokenPath } from '../../operator/data-files.ts';
-import { readState } from '../../operator/domain-keys/state-row.ts';
-import { readJournal } from '../../operator/operations/read-journal.ts';
+import { readJournal } from '../../log/operations/read-journal.ts';
 import { damaged } from '../../platform/audit/postgres/format.ts';
 import { hasHead } from '../../platform/audit/postgres/head.ts';
 import { PostgresJournal, type PostgresJournalOptions } from '../../platform/audit/postgres/journal.ts';
-import { replaceFileDurably } from '../../platform/database/durable-file.ts';
 import type { PostgresStore } from '../../platform/database/postgres/store.ts';
+import { journalTokenPath } from '../../platform/files/data-files.ts';
+import { replaceFileDurably } from '../../platform/files/durable-file.ts';
+import { readState } from '../../seal/domain-keys/state-row.ts';
 
 /** Returns the journal, and the operation by which commands read it. Rejects with JournalError or StoreError. */
 export async function connectSharedJournal(

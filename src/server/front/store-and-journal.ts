@@ -2,14 +2,11 @@
 
 import { randomUUID } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
+import { NodeCommits } from '../../backup/nodes/node-commits.ts';
+import { CommitTracker } from '../../backup/write/commit-tracker.ts';
 import type { Clock } from '../../core/clock.ts';
 import { assertDefined, HOME_REGION } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
-import { NodeCommits } from '../../operator/backup/nodes/node-commits.ts';
-import { CommitTracker } from '../../operator/backup/write/commit-tracker.ts';
-import { journalPath, nodePath, storePath } from '../../operator/data-files.ts';
-import { endedSeal, fenceSeal } from '../../operator/seal/fence.ts';
-import type { CallSeal } from '../../operator/seal/state.ts';
 import { allTables } from '../../operator/tables.ts';
 import { createEncoder } from '../../platform/audit/event.ts';
 import { FreshRows } from '../../platform/audit/fresh-rows/fresh-rows.ts';
@@ -17,13 +14,16 @@ import { type Audit, openAudit } from '../../platform/audit/open-audit.ts';
 import { openSharedAudit } from '../../platform/audit/postgres/open-audit.ts';
 import { DataFolderError } from '../../platform/database/data-folder.ts';
 import { lockDataFolder } from '../../platform/database/data-lock.ts';
-import { readFileIfExists, replaceFileDurably } from '../../platform/database/durable-file.ts';
-import { fenceCommits, Leadership } from '../../platform/database/leader.ts';
 import { liveNodes } from '../../platform/database/nodes.ts';
 import { openSqliteStore } from '../../platform/database/sqlite/store.ts';
+import { journalPath, nodePath, storePath } from '../../platform/files/data-files.ts';
+import { readFileIfExists, replaceFileDurably } from '../../platform/files/durable-file.ts';
+import { fenceCommits, Leadership } from '../../platform/jobs/leader.ts';
 import { OPERATOR_ACCOUNT } from '../../platform/service/operator/operation.ts';
-import type { Settings } from '../settings/settings.ts';
-import type { LiveSettings } from './live-settings.ts';
+import { endedSeal, fenceSeal } from '../../seal/fence.ts';
+import type { CallSeal } from '../../seal/state.ts';
+import type { LiveSettings } from '../../settings/live.ts';
+import type { Settings } from '../../settings/settings.ts';
 import { connectToPostgres, waitForRestore } from './postgres.ts';
 import { connectSharedJournal } from './shared-journal.ts';
 

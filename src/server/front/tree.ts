@@ -1,8 +1,8 @@
 /** Connects the tree over the journal with a node's store, engine and retention. */
-import { findProof } from '../../operator/tree/anchor.ts';
-import { ServerTree } from '../../operator/tree/tree.ts';
-import { Leaves } from '../../platform/audit/tree/leaves.ts';
-import { treeTable } from '../../platform/audit/tree/rows.ts';
+import { findProof } from '../../log/tree/anchor.ts';
+import { Leaves } from '../../log/tree/leaves.ts';
+import { ServerTree } from '../../log/tree/tree.ts';
+import { treeTable } from '../../platform/audit/tree-rows.ts';
 import { openRows } from '../../platform/database/rows.ts';
 import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
 import type { Unsealed } from './unseal.ts';

@@ -1,20 +1,20 @@
 /** The second step of starting the front. After it, keys can be used and rows can be verified. */
 
 import { readFile } from 'node:fs/promises';
+import { readRestoreMark, verifyRestored } from '../../backup/restore/mark.ts';
+import { moveJournal } from '../../backup/restore/target-store.ts';
 import type { Log } from '../../core/log.ts';
-import { readRestoreMark, verifyRestored } from '../../operator/backup/restore/mark.ts';
-import { moveJournal } from '../../operator/backup/restore/target-store.ts';
-import { Domain } from '../../operator/domain-keys/domain.ts';
-import { reloadingEngine } from '../../operator/domain-keys/reloading-engine.ts';
-import { domainRow } from '../../operator/domain-keys/state-row.ts';
+import { checkRowsAtStart, followJournal } from '../../log/check-rows.ts';
+import { openCustodians } from '../../operator/custodians/start.ts';
 import type { Audit, StartupRecovery } from '../../platform/audit/open-audit.ts';
 import { engineAuthenticator } from '../../platform/database/engine-authenticator.ts';
 import { openRows } from '../../platform/database/rows.ts';
-import { openCustodians } from './custodians.ts';
+import { Domain } from '../../seal/domain-keys/domain.ts';
+import { reloadingEngine } from '../../seal/domain-keys/reloading-engine.ts';
+import { domainRow } from '../../seal/domain-keys/state-row.ts';
+import { SharedSettings } from '../../settings/shared.ts';
 import type { EnginePairs } from './engines.ts';
 import { connectEngines } from './engines.ts';
-import { checkRowsAtStart, followJournal } from './fresh-rows.ts';
-import { SharedSettings } from './shared-settings.ts';
 import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
 
 /** Connects the engines, loads the domain state into them, and recovers the journal after an unclean shutdown. */

@@ -2,12 +2,12 @@
 import type { Log } from '../../core/log.ts';
 import type { Commits } from '../../hsm-host/last-commit.ts';
 import { RemoteHost } from '../../hsm-host/remote-host.ts';
-import { outsideTerm } from '../../platform/database/leader.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
+import { outsideTerm } from '../../platform/jobs/leader.ts';
 import { admitHost } from '../../services/ec2/index.ts';
+import type { Settings } from '../../settings/settings.ts';
 import { VolumeClient } from '../../volume-host/client.ts';
 import { VOLUME_HOST } from '../../volume-host/layout.ts';
-import type { Settings } from '../settings/settings.ts';
 
 /**
  * Returns undefined without `--volume-host`. The client connects only after `open`, so that a restored server never

@@ -4,12 +4,12 @@ import { X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { messageOf } from '../../core/errors.ts';
 import type { Log } from '../../core/log.ts';
+import { fromFiles, type Tls, TlsError } from '../../operator/tls/tls.ts';
 import type { ClientCertificate } from '../../platform/api/http/http-server.ts';
 import { HttpListener, type ListenerOptions } from '../../platform/api/http/listener.ts';
 import { xksProtocol } from '../../services/xks/index.ts';
+import type { Settings } from '../../settings/settings.ts';
 import { explainListenError, listenOn, localEndpoint } from '../endpoint.ts';
-import type { Settings } from '../settings/settings.ts';
-import { fromFiles, type Tls, TlsError } from '../tls/tls.ts';
 
 /** Loads the listener's own certificate, if it has one. Rejects with TlsError. */
 export const openXksTls = async (settings: Settings, log: Log): Promise<Tls | undefined> => {

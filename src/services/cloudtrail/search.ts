@@ -4,9 +4,9 @@ import { FairQueue } from '../../core/fair-queue.ts';
 import type { AccountId } from '../../core/ids.ts';
 import { makePageToken, parsePageToken } from '../../core/paging.ts';
 import type { ListLogEntriesRequest, ListLogEntriesResponse, LogEntry } from '../../core/shapes/lockholm.ts';
+import { isDigest, isDigested } from '../../platform/audit/account-digest.ts';
 import type { AccountLog, AccountRange, JournalEntry } from '../../platform/audit/contract.ts';
 import { type ParsedEvent, parseEvent } from '../../platform/audit/entry.ts';
-import { isDigest, isDigested } from '../../platform/audit/tree/digest.ts';
 import { hashedView, tenantView } from './tenant-view.ts';
 
 export interface SearchRequest {

@@ -3,9 +3,9 @@
 import { accountInArn } from '../../core/ids.ts';
 import { type JsonObject, withoutUndefined } from '../../core/json.ts';
 import type { LogEntry } from '../../core/shapes/lockholm.ts';
+import { ACCOUNT_DIGEST, isDigest } from '../../platform/audit/account-digest.ts';
 import type { JournalEntry } from '../../platform/audit/contract.ts';
 import { isOwnEvent, type ParsedEvent, parseEvent } from '../../platform/audit/entry.ts';
-import { ACCOUNT_DIGEST, isDigest } from '../../platform/audit/tree/digest.ts';
 
 /** Returns an event as its account may see it, or undefined if it is hidden. */
 export function tenantView(event: ParsedEvent): ParsedEvent | undefined {

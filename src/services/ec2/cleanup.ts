@@ -1,9 +1,9 @@
 /** Ensures that each image and grant belongs to a row or to a job that removes it: docs/decisions/volume-store.md. */
 import type { Caller } from '../../core/call.ts';
 import { type AccountRegion, assertDefined } from '../../core/ids.ts';
-import { jobTable } from '../../platform/database/job-record.ts';
 import type { RowsChange } from '../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../platform/database/table.ts';
+import { jobTable } from '../../platform/jobs/job-record.ts';
 import { schedulerOf } from '../../platform/service/jobs.ts';
 import type { Platform } from '../../platform/service/platform.ts';
 import { createGrant } from './keys.ts';

@@ -2,10 +2,10 @@
 
 import type { Call } from '../../core/call.ts';
 import type { Region } from '../../core/ids.ts';
-import type { Log } from '../../engine/protocol/log.ts';
 import type { LastUsage } from '../../platform/audit/views/journal-views.ts';
 import type { Authorizer } from '../../platform/auth/authorizer.ts';
 import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
+import type { Log } from '../../wire/process-log.ts';
 import type { Aliases } from './aliases.ts';
 import type { Recipients } from './attestation/recipients.ts';
 import type { ImportBackend, KeyBackend, MaterialGenerator, StoreBackend } from './backend.ts';

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ServiceError, validationError } from '../../core/errors.ts';
 import { TlogError } from '../../core/tlog/merkle.ts';
-import { hasCosigned, type LogTree } from '../../platform/audit/tree/contract.ts';
+import { hasCosigned, type LogTree } from '../../platform/audit/log-tree.ts';
 import { noResource } from '../../platform/service/resolvers.ts';
 import { operation } from './operation.ts';
 

@@ -1,5 +1,5 @@
 /** NBD's fixed newstyle negotiation, in the mode FORCEDTLS (doc/proto.md, "Handshake" and "TLS support"). */
-import { FrameError, Reader } from '../../engine/protocol/codec.ts';
+import { FrameError, Reader } from '../../wire/codec.ts';
 import type { Attachment } from '../attachments.ts';
 import { SECTOR_SIZE } from '../layout.ts';
 import { type Channel, Disconnect } from './channel.ts';

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { createSecureContext, TLSSocket } from 'node:tls';
 import { ConnectionLimit, sourceOf } from '../../core/connection-limit.ts';
-import { errorOrigin, type Log } from '../../engine/protocol/log.ts';
+import { errorOrigin, type Log } from '../../wire/process-log.ts';
 import type { Attachment, Attachments } from '../attachments.ts';
 import { VolumeError } from '../errors.ts';
 import { Channel, Disconnect } from './channel.ts';

@@ -3,7 +3,7 @@
  * memory and the event loop only briefly. Every change is durable before its reply, so FUA and flush add nothing.
  */
 import { TimeSlice } from '../../core/time-slice.ts';
-import { isDiskFull } from '../../platform/database/disk-space.ts';
+import { isDiskFull } from '../../platform/files/disk-space.ts';
 import type { Attachment } from '../attachments.ts';
 import { BLOCK_SIZE } from '../layout.ts';
 import { type Channel, Disconnect } from './channel.ts';

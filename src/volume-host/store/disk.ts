@@ -2,8 +2,8 @@
 import { closeSync, constants, fdatasync, fstatSync, openSync, read, readSync, writeSync } from 'node:fs';
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { promisify } from 'node:util';
-import { freeSpace, spaceForContent } from '../../platform/database/disk-space.ts';
-import { syncFolder } from '../../platform/database/durable-file.ts';
+import { freeSpace, spaceForContent } from '../../platform/files/disk-space.ts';
+import { syncFolder } from '../../platform/files/durable-file.ts';
 
 /** `read` and `write` are synchronous, so that a change of a block is one step and needs no lock. */
 export interface DiskFile {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { callOperator } from '../../../src/cli/operator-client.ts';
 import type { Status } from '../../../src/operator/operations/get-status.ts';
-import { freeSpace } from '../../../src/platform/database/disk-space.ts';
+import { freeSpace } from '../../../src/platform/files/disk-space.ts';
 import { expectPut, expectRefusal, type S3Call } from '../../s3/s3-raw.ts';
 import { eventually } from './disk.ts';
 

@@ -15,11 +15,11 @@ import { type Binding, encodeBinding } from '../../../src/engine/protocol/bindin
 import { parseHeader } from '../../../src/engine/protocol/ciphertext.ts';
 import { parseSeal } from '../../../src/engine/seal/format.ts';
 import { openToken } from '../../../src/engine/tokens.ts';
-import { objectsPath, storePath } from '../../../src/operator/data-files.ts';
-import { decodeState } from '../../../src/operator/domain-keys/state-row.ts';
 import type { Row, TableName } from '../../../src/platform/database/contract.ts';
 import { decodeRow } from '../../../src/platform/database/row-content.ts';
 import { Reads } from '../../../src/platform/database/sqlite/reads.ts';
+import { objectsPath, storePath } from '../../../src/platform/files/data-files.ts';
+import { decodeState } from '../../../src/seal/domain-keys/state-row.ts';
 import { materialBinding } from '../../../src/services/kms/backends/engine.ts';
 import type { KeyRecord } from '../../../src/services/kms/key.ts';
 import {

@@ -7,7 +7,7 @@ import { unpackTar } from 'modern-tar';
 import { ApiClient } from '../../../src/cli/api-client.ts';
 import { FIRST_ACCOUNT } from '../../../src/core/ids.ts';
 import * as cloudTrail from '../../../src/core/shapes/cloudtrail.ts';
-import { orderArchivePath } from '../../../src/operator/data-files.ts';
+import { orderArchivePath } from '../../../src/platform/files/data-files.ts';
 import { establishCustodians, signedBy } from '../../../test/support/custodians.ts';
 import { BUCKET } from '../arrangement.ts';
 import { fact, line, step } from '../screen.ts';

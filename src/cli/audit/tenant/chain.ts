@@ -1,9 +1,9 @@
 /** Recomputes an account's digests from its entries, in constant memory. Methods throw TlogError. */
 import { createHash, type Hash, hash } from 'node:crypto';
 import { TlogError } from '../../../core/tlog/merkle.ts';
+import { parseEntry } from '../../../log/tree/verify.ts';
+import { type AccountDigest, isDigest, parseDigest } from '../../../platform/audit/account-digest.ts';
 import { type Envelope, leafHash, type ParsedEvent } from '../../../platform/audit/entry.ts';
-import { type AccountDigest, isDigest, parseDigest } from '../../../platform/audit/tree/digest.ts';
-import { parseEntry } from '../../../platform/audit/tree/verify.ts';
 import type { ApprovalCheck } from '../approvals.ts';
 import type { Entry, Head } from './evidence.ts';
 import type { Saved } from './saved.ts';

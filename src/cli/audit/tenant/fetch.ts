@@ -7,7 +7,7 @@ import type { InputOf, NameIn } from '../../../core/shapes/operation-model.ts';
 import { parseCheckpoint } from '../../../core/tlog/checkpoint.ts';
 import { TlogError } from '../../../core/tlog/merkle.ts';
 import { parseNote } from '../../../core/tlog/note.ts';
-import { parseDigest } from '../../../platform/audit/tree/digest.ts';
+import { parseDigest } from '../../../platform/audit/account-digest.ts';
 import { type ApiClient, ApiFailure } from '../../api-client.ts';
 import { Failure } from '../../failure.ts';
 import { type Entry, EVIDENCE_FORMAT, type Evidence, type Head, parseRecord, schemas } from './evidence.ts';

@@ -1,8 +1,9 @@
 /** Shows a key as cloudhsm-cli does, and in addition its lineage, origin, exports and uses. */
-import type { FieldType } from '../../../engine/protocol/codec.ts';
+
 import type { HsmConnection } from '../../../hsm/client/connection.ts';
 import type { messages } from '../../../hsm/protocol/messages.ts';
 import { type KeyUsage, keyOrigins, keyUsages } from '../../../hsm/protocol/values.ts';
+import type { FieldType } from '../../../wire/codec.ts';
 import { printFacts, printTable } from '../../output.ts';
 import type { Answer } from '../answer.ts';
 import { showAttributes } from './attributes.ts';

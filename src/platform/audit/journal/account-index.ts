@@ -1,7 +1,7 @@
 /** The index by account of one segment: docs/formats/journal.md, "Index by account". */
 import { hash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
-import { replaceFileDurably } from '../../database/durable-file.ts';
+import { replaceFileDurably } from '../../files/durable-file.ts';
 import type { EncodedEvent, EventFacts } from '../contract.ts';
 import { entryAccount, entryTime } from '../entry.ts';
 import { FRAME_HEAD } from './frames.ts';

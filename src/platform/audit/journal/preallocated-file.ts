@@ -5,7 +5,7 @@
  */
 import { constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
-import { syncsOnWrite, writeDurably } from '../../database/durable-file.ts';
+import { syncsOnWrite, writeDurably } from '../../files/durable-file.ts';
 
 const APPEND = constants.O_RDWR | syncsOnWrite;
 const CREATE = constants.O_CREAT | constants.O_TRUNC;

@@ -1,7 +1,7 @@
 /** Rewrites a damaged closed segment with all that is intact in it: docs/formats/journal.md, "Repair". */
 import { hash } from 'node:crypto';
 import { rm } from 'node:fs/promises';
-import { replaceFileDurably } from '../../database/durable-file.ts';
+import { replaceFileDurably } from '../../files/durable-file.ts';
 import type { EncodedEvent } from '../contract.ts';
 import { entryTime, eventId } from '../entry.ts';
 import { BODY_MAX } from '../event-body.ts';

@@ -4,7 +4,7 @@
  */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { readFileIfExists, replaceFileDurably, syncFolder } from '../../database/durable-file.ts';
+import { readFileIfExists, replaceFileDurably, syncFolder } from '../../files/durable-file.ts';
 import { JournalError } from '../contract.ts';
 import { FIRST_CHAIN, segmentPath } from './segment-file.ts';
 import type { SegmentInfo } from './segment-index.ts';

@@ -6,7 +6,7 @@
  */
 import { hash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
-import { replaceFileDurably } from '../../database/durable-file.ts';
+import { replaceFileDurably } from '../../files/durable-file.ts';
 import { segmentPath } from './segment-file.ts';
 import type { Mark } from './segment-reader.ts';
 

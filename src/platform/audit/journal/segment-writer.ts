@@ -1,6 +1,6 @@
 /** Appends to both files of the current segment in parallel. */
 import type { Hash } from 'node:crypto';
-import { syncFolder } from '../../database/durable-file.ts';
+import { syncFolder } from '../../files/durable-file.ts';
 import type { EncodedEvent } from '../contract.ts';
 import { type AccountIndex, AccountIndexBuilder } from './account-index.ts';
 import { setWriteNumber } from './frames.ts';

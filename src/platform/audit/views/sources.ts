@@ -8,7 +8,7 @@ import { HASH_SIZE } from '../../../core/tlog/merkle.ts';
 import { TILE_WIDTH, type TileTree } from '../../../core/tlog/tiles.ts';
 import type { JournalEntry } from '../contract.ts';
 import { leafText } from '../entry.ts';
-import { headOf, type TreeRecord } from '../tree/rows.ts';
+import { headOf, type TreeRecord } from '../tree-rows.ts';
 
 /**
  * If the views are wrong, they fail until they are rebuilt. The first such call also rejects with TlogError, because a

@@ -1,5 +1,5 @@
 /** PostgreSQL does not report its free space, so it is estimated from the size that the operator has declared. */
-import type { FreeSpace } from '../disk-space.ts';
+import type { FreeSpace } from '../../files/disk-space.ts';
 import type { Queryable } from './database.ts';
 
 const MEASURE_MS = 5000;

@@ -1,7 +1,7 @@
 /** The rules of a server's custodians: docs/formats/approvals.md. */
 
 import type { JsonObject } from '../../../core/json.ts';
-import type { Witness } from '../../audit/tree/contract.ts';
+import type { Witness } from '../../audit/log-tree.ts';
 import type { Rows } from '../../database/rows-contract.ts';
 import { defineTable } from '../../database/table.ts';
 

@@ -2,9 +2,9 @@
 
 import type { AccountRegion } from '../../../core/ids.ts';
 import { accountRegionPrefix } from '../../../core/ids.ts';
-import { errorOrigin, type Log } from '../../../engine/protocol/log.ts';
 import { HsmError } from '../../../hsm/protocol/errors.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
+import { errorOrigin, type Log } from '../../../wire/process-log.ts';
 import type { KeyStores } from '../../kms/index.ts';
 import { keyTable } from '../../kms/index.ts';
 import { type BackupRecord, hsmBackupTable } from '../backup.ts';

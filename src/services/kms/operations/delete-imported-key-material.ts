@@ -1,7 +1,7 @@
 import { type MaterialId, parseMaterialId } from '../../../core/ids.ts';
-import { errorOrigin } from '../../../engine/protocol/log.ts';
-import { jobTable } from '../../../platform/database/job-record.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
+import { jobTable } from '../../../platform/jobs/job-record.ts';
+import { errorOrigin } from '../../../wire/process-log.ts';
 import { notFound } from '../errors.ts';
 import { onKey } from '../handler.ts';
 import { arnOf, currentMaterialIfAny, type KeyRecord } from '../key.ts';

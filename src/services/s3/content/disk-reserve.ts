@@ -1,6 +1,6 @@
 /** Keeps uploads from filling the disk, which database and journal need for every call, even to delete an object. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type FreeSpace, spaceForContent } from '../../../platform/database/disk-space.ts';
+import { type FreeSpace, spaceForContent } from '../../../platform/files/disk-space.ts';
 
 const MIB = 1024 * 1024;
 /** The most that an upload holds in memory: the batches of a sealed file, and the slots of a body thread. */

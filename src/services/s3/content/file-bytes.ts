@@ -2,7 +2,7 @@
 import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs';
 import { type FileHandle, open, rm } from 'node:fs/promises';
 import { basename } from 'node:path';
-import { checkNotReplaced, writeWhole } from '../../../platform/database/durable-file.ts';
+import { checkNotReplaced, writeWhole } from '../../../platform/files/durable-file.ts';
 import { altered, missing } from '../envelope/object-errors.ts';
 import type { PackLocation } from '../envelope/pack-location.ts';
 import type { SealedBytes, Sink, Source } from '../envelope/sealed-bytes.ts';

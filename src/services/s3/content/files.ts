@@ -7,8 +7,8 @@ import { randomInt } from 'node:crypto';
 import { type FileHandle, mkdir, open, readdir, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { takeRandom } from '../../../core/random-pool.ts';
-import { checkNotReplaced, syncFolder } from '../../../platform/database/durable-file.ts';
-import { ignoreMissing } from '../../../platform/database/missing-files.ts';
+import { checkNotReplaced, syncFolder } from '../../../platform/files/durable-file.ts';
+import { ignoreMissing } from '../../../platform/files/missing-files.ts';
 import type { BackupView } from '../../../platform/service/platform.ts';
 import { GENERATION_SIZE } from '../envelope/binding.ts';
 

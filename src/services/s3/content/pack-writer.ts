@@ -9,7 +9,7 @@ import {
   syncFolder,
   syncsOnWrite,
   writeDurably,
-} from '../../../platform/database/durable-file.ts';
+} from '../../../platform/files/durable-file.ts';
 
 const FLAGS = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | syncsOnWrite;
 const MODE = 0o600;

@@ -1,6 +1,6 @@
 import { type FileHandle, mkdir, open, readdir, rename, rm, stat, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { syncFolder, writeWhole } from '../../../platform/database/durable-file.ts';
+import { syncFolder, writeWhole } from '../../../platform/files/durable-file.ts';
 import type { PackLocation } from '../envelope/pack-location.ts';
 import { READ_ONLY } from './file-bytes.ts';
 import { PackWriter } from './pack-writer.ts';

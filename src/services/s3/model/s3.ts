@@ -46,7 +46,7 @@ export interface S3 {
   readonly disk: Pick<DiskReserve, 'problem' | 'reserve'>;
   /**
    * Returns the time against which retentions are checked, in milliseconds since the epoch. While the clock may be
-   * wrong, this is the last trusted time (platform/database/clock-guard.ts).
+   * wrong, this is the last trusted time (platform/jobs/clock-guard.ts).
    */
   readonly trustedTime: () => Promise<number>;
   /** Returns whether the server accepts requests for the Region (the setting `regions`). */

@@ -5,7 +5,7 @@ import { assertDefined } from '../../../core/ids.ts';
 import { EngineError } from '../../../engine/protocol/messages.ts';
 import { BucketError } from '../../../platform/bucket/errors.ts';
 import { StoreError } from '../../../platform/database/contract.ts';
-import { isMissingFile } from '../../../platform/database/missing-files.ts';
+import { isMissingFile } from '../../../platform/files/missing-files.ts';
 import type { ObjectHead } from '../envelope/bucket-key.ts';
 import type { Content, Range } from '../envelope/content.ts';
 import { AlteredObject, MissingObject, missing } from '../envelope/object-errors.ts';

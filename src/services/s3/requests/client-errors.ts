@@ -6,7 +6,7 @@
 import type { ServiceError } from '../../../core/errors.ts';
 import { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
 import { BucketError } from '../../../platform/bucket/errors.ts';
-import { isDiskFull } from '../../../platform/database/disk-space.ts';
+import { isDiskFull } from '../../../platform/files/disk-space.ts';
 import { AlteredObject, MissingObject } from '../envelope/object-errors.ts';
 
 /** Maps damaged or missing content to status 422, a failing bucket to 503 and a full disk to 507. */

@@ -1,6 +1,6 @@
 /** The outcomes of this node's calls to proxies, for its metrics, alerts and log. They decide no request. */
 import type { Clock } from '../../../../core/clock.ts';
-import type { Log } from '../../../../engine/protocol/log.ts';
+import type { Log } from '../../../../wire/process-log.ts';
 import type { ExternalStoreRecord } from '../../external-store.ts';
 import { type FailureKind, failureKinds, ProxyFailure } from './failures.ts';
 

@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto';
 import { stat } from 'node:fs/promises';
 import { hostname } from 'node:os';
-import { readFileIfExists } from '../../../../platform/database/durable-file.ts';
+import { readFileIfExists } from '../../../../platform/files/durable-file.ts';
 
 /** Linux chooses it at random at each boot. Containers see their host's. */
 const BOOT_ID = '/proc/sys/kernel/random/boot_id';

@@ -6,8 +6,8 @@ import { randomUUID } from 'node:crypto';
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { PART_BYTES } from '../../../../platform/bucket/upload.ts';
-import { freeSpace, spaceForContent } from '../../../../platform/database/disk-space.ts';
-import { writeWhole } from '../../../../platform/database/durable-file.ts';
+import { freeSpace, spaceForContent } from '../../../../platform/files/disk-space.ts';
+import { writeWhole } from '../../../../platform/files/durable-file.ts';
 
 /** Parts are copied into reusable blocks, because the garbage collector frees large buffers too late. */
 const BLOCK = 256 * 1024;

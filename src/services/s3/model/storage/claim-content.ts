@@ -1,8 +1,8 @@
 /** Checks at the start that the settings name the place where this server's content is. */
 import { join } from 'node:path';
 import { BucketError } from '../../../../platform/bucket/errors.ts';
-import { readFileIfExists } from '../../../../platform/database/durable-file.ts';
 import type { Rows } from '../../../../platform/database/rows-contract.ts';
+import { readFileIfExists } from '../../../../platform/files/durable-file.ts';
 import type { ContentBucket } from '../../content/bucket/content-bucket.ts';
 import {
   checkUnused,

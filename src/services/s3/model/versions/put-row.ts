@@ -2,8 +2,8 @@
 
 import { RestXmlError } from '../../../../platform/api/rest-xml/error.ts';
 import { isConflict, retryConflicts } from '../../../../platform/database/conflict.ts';
-import { isDiskFull } from '../../../../platform/database/disk-space.ts';
 import { joinChanges } from '../../../../platform/database/table.ts';
+import { isDiskFull } from '../../../../platform/files/disk-space.ts';
 import type { ObjectHead } from '../../envelope/bucket-key.ts';
 import type { Checksum, ChecksumKind } from '../../envelope/manifest.ts';
 import { conditionalConflict, noSuchBucket, noSuchKey } from '../../errors.ts';

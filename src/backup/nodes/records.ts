@@ -1,0 +1,49 @@
+/** The rows by which the nodes of one database share a backup: docs/formats/nodes.md. */
+
+import { ofRunningNodes } from '../../platform/database/nodes.ts';
+import { defineTable } from '../../platform/database/table.ts';
+import type { BackupState } from '../write/backup.ts';
+
+/** The progress that the leader publishes. */
+export interface Progress {
+  readonly path: string;
+  /** Every commit up to this position is in the repository. */
+  readonly position: string;
+  /** Whether calls should stop waiting. */
+  readonly isDown: boolean;
+  /** Whether the repository has a point that this database never had. */
+  readonly isBehind: boolean;
+  /** On the leader's clock, in milliseconds since the epoch. */
+  readonly time: number;
+  readonly state: BackupState;
+}
+
+export const progressTable = defineTable<Progress>({ name: 'backup-progress', ...ofRunningNodes });
+export const PROGRESS_ROW = 'progress';
+
+/** Any node asks the leader to prune by writing this row without an outcome. */
+export interface PruneRequest {
+  readonly outcome?: { readonly oldest: number } | { readonly problem: string };
+}
+
+export const pruneTable = progressTable.as<PruneRequest>();
+export const PRUNE_ROW = 'prune';
+
+/** The commit that creates key material names its rows here. The leader deletes the row once they are backed up. */
+export const unsavedKeyTable = defineTable<{ readonly ids: readonly string[] }>({
+  name: 'unsaved-key',
+  ...ofRunningNodes,
+});
+
+/** The header of a segment in which backups store the journal. The id is its first index, in 12 digits. */
+export interface SegmentStart {
+  readonly version: 1 | 2;
+  /** The chain value of the segment before it, in hexadecimal. */
+  readonly previous: string;
+  /** A segment that was restored does not end before this index. */
+  readonly restoredTo?: number;
+}
+
+export const segmentTable = defineTable<SegmentStart>({ name: 'journal-segment', ...ofRunningNodes });
+
+export const segmentId = (first: number): string => String(first).padStart(12, '0');

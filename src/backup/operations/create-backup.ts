@@ -1,0 +1,38 @@
+import { ServiceError, validationError } from '../../core/errors.ts';
+import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
+import { structure, text } from '../../platform/service/operator/shapes.ts';
+import { BackupError } from '../errors.ts';
+import { backupTable } from '../record.ts';
+import type { BackupParts } from '../status.ts';
+
+const path = { type: 'string', min: 1, max: 4096 } as const;
+
+/** Begins a lone snapshot, which is written in the background. DescribeBackup returns its progress. */
+export const createBackup = ({ lone }: BackupParts): OperatorOperation =>
+  operatorOperation({
+    name: 'CreateBackup',
+    input: structure({
+      /** An absolute path on the server: the folder to create, or an existing folder in which to create it. */
+      Path: path,
+    }),
+    output: structure({ BackupId: text, Path: text }),
+    readOnly: false,
+    approval: 'none',
+    audit: ['Path'],
+    async run({ Path }, call) {
+      const record = await lone
+        .begin(Path, (made) => {
+          call.record.responseElements = { backupId: made.id, path: made.path };
+          return call.commit(backupTable.insert(made.id, made));
+        })
+        .catch((error: unknown) => {
+          throw error instanceof BackupError ? validationError(error.message) : error;
+        });
+      if (record === undefined)
+        throw new ServiceError(
+          'BackupInProgressException',
+          'A backup is being written. To see its progress: lockholm backup list',
+        );
+      return { BackupId: record.id, Path: record.path };
+    },
+  });

@@ -1,0 +1,20 @@
+import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
+import { listOf, structure } from '../../platform/service/operator/shapes.ts';
+import { listBackups as allBackups } from '../record.ts';
+import type { BackupParts } from '../status.ts';
+import { backupShape, shownBackup } from './describe-backup.ts';
+
+/** Lists every backup that was started, oldest first. It does not check whether the files still exist. */
+export const listBackups = ({ lone, rows }: BackupParts): OperatorOperation =>
+  operatorOperation({
+    name: 'ListBackups',
+    input: structure({}),
+    output: structure({ Backups: listOf(backupShape) }),
+    readOnly: true,
+    approval: 'none',
+    audit: [],
+    async run() {
+      const all = await allBackups(rows);
+      return { Backups: all.map(({ id, value }) => shownBackup(value, lone.progress(id))) };
+    },
+  });

@@ -1,0 +1,32 @@
+import { messageOf, validationError } from '../../core/errors.ts';
+import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
+import { isoTime, structure, text } from '../../platform/service/operator/shapes.ts';
+import type { BackupParts } from '../status.ts';
+
+/** Takes a snapshot, and removes everything before it from the repository. */
+export const pruneBackup = ({ continuous, suspension }: BackupParts): OperatorOperation =>
+  operatorOperation({
+    name: 'PruneBackup',
+    input: structure({}),
+    output: structure({ OldestPoint: text }),
+    readOnly: false,
+    approval: {
+      action: 'erase-backups',
+      describe: () => ({
+        effects: [
+          'Take a snapshot, and erase all earlier backup points. Deleted keys and objects can then not be restored.',
+        ],
+        accounts: 'all',
+      }),
+    },
+    audit: [],
+    async run(_, call) {
+      if (continuous === undefined || suspension.isDrill())
+        throw validationError('This server writes to no repository.');
+      if (call.approved !== undefined) await call.commit({});
+      const oldest = await continuous.prune().catch((error: unknown) => {
+        throw validationError(`The repository was not pruned: ${messageOf(error)}`);
+      });
+      return { OldestPoint: isoTime(oldest) };
+    },
+  });

@@ -1,0 +1,37 @@
+/** Removes the files of a backup where they were written. */
+
+import { lstat, rm } from 'node:fs/promises';
+import { isBucketUrl } from '../platform/bucket/settings.ts';
+import { BackupError } from './errors.ts';
+import { isLegacyBackup, readBackup } from './legacy/check.ts';
+import type { BackupRecord } from './record.ts';
+import { folderRepository } from './repository/folder.ts';
+import { readIdentity } from './repository/repository.ts';
+
+/** Removes the backup's folder. Rejects with BackupError `target` if the path does not contain this backup. */
+export async function removeBackup({ id, path }: Pick<BackupRecord, 'id' | 'path'>): Promise<void> {
+  if (isBucketUrl(path))
+    throw new BackupError(
+      'target',
+      `backup ${id} is in ${path}. Remove that prefix with the store's own tools, and then say so: lockholm backup delete ${id} --gone`,
+    );
+  if ((await backupIdAt(path)) !== id)
+    throw new BackupError(
+      'target',
+      `backup ${id} is not in ${path || 'a known place'} any more. If it was moved, delete it there; once no copy of it is left, say so: ` +
+        `lockholm backup delete ${id} --gone`,
+    );
+  await rm(path, { recursive: true });
+}
+
+/** Returns undefined for a symbolic link, because removing the link would leave the backup. */
+export async function backupIdAt(path: string): Promise<string | undefined> {
+  try {
+    if (!(await lstat(path)).isDirectory()) return undefined;
+    return (
+      isLegacyBackup(path) ? (await readBackup(path)).manifest : await readIdentity(folderRepository(path))
+    ).id;
+  } catch {
+    return undefined;
+  }
+}

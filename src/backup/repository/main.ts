@@ -1,0 +1,27 @@
+/** The process through which a server reaches a repository, so that a hung mount blocks none of its own threads. */
+
+import { TaskQueue } from '../../core/task-queue.ts';
+import { BucketClient } from '../../platform/bucket/client.ts';
+import { serveCalls } from '../../platform/processes/call-process.ts';
+import type { RepositoryPlace } from './access.ts';
+import { bucketRepository } from './bucket.ts';
+import { RepositoryCipher } from './cipher.ts';
+import { writeCopy } from './copies.ts';
+import { folderRepository } from './folder.ts';
+import type { UnguardedAccess } from './removals.ts';
+
+serveCalls(({ path, bucket }: RepositoryPlace, progress): UnguardedAccess => {
+  const repository = bucket
+    ? bucketRepository(
+        new BucketClient(bucket.settings, { progress }),
+        new RepositoryCipher(bucket.key),
+        progress,
+      )
+    : folderRepository(path);
+  const copies = new TaskQueue();
+  return {
+    ...repository,
+    // Two points can name the same file. The second must not count on a copy that is not durable yet.
+    copy: (name, source) => copies.run(() => writeCopy(repository, name, source, progress), name),
+  };
+});

@@ -1,0 +1,123 @@
+/** What the archives of a repository contain: docs/formats/backup-repository.md. */
+
+import type { JournalExtent } from '../../platform/audit/journal/journal.ts';
+import type { Row } from '../../platform/database/contract.ts';
+import type { FileRef } from '../../platform/database/table.ts';
+import type { RotationProofs } from '../../seal/rotation-record.ts';
+import type { ClusterImage, StaleCluster } from '../../services/cloudhsm/index.ts';
+import { BackupError } from '../errors.ts';
+
+/** The summary of a point or a snapshot. */
+export interface Point {
+  readonly number: number;
+  /** Unique for the instant. A point and its snapshot share it. */
+  readonly id: string;
+  /** Milliseconds since the epoch. */
+  readonly time: number;
+  /** The hash of the previous point's summary; empty in the first. */
+  readonly previous: string;
+  /** If false, the point has no records and needs its snapshot. */
+  readonly hasChanges: boolean;
+  /** Whether `backup create` wrote it. */
+  readonly isLone: boolean;
+  readonly repository: string;
+  readonly lockholm: string;
+  readonly node: string;
+  /** The id of the server's last restore; empty if there was none. */
+  readonly timeline: string;
+  readonly schema: number;
+  readonly position: string;
+  /** The generation of the seal that opens it. It is absent before the first rotation. */
+  readonly seal?: number;
+  /** Lets a server of an earlier generation, which cannot verify this point, detect that it was replaced. */
+  readonly rotations?: RotationProofs;
+  readonly domainKeys: readonly number[];
+  readonly journal: Omit<JournalExtent, 'closed'>;
+  /** In a snapshot, the paths of the journal's closed segments, which are stored as copies. */
+  readonly segments: readonly string[];
+  readonly clusters: readonly CopiedCluster[];
+  /** The HSM clusters whose latest changes may be missing. */
+  readonly staleClusters: readonly StaleCluster[];
+  /** The name of the content index; null if no row names a file. */
+  readonly content: string | null;
+  /** The points and snapshots whose content was still being copied. */
+  readonly pending: readonly string[];
+}
+
+/** The part of a point that is readable without the seal: enough to continue after it, and nothing that names anything. */
+export type Outline = Pick<
+  Point,
+  'number' | 'time' | 'previous' | 'timeline' | 'position' | 'journal' | 'rotations'
+>;
+
+/** An outline has a fixed size, so it has the proofs of only this many rotations. */
+const OUTLINE_ROTATIONS = 16;
+
+export function outlineOf({
+  number,
+  time,
+  previous,
+  timeline,
+  position,
+  journal,
+  rotations = {},
+}: Outline): Outline {
+  const proofs = Object.fromEntries(Object.entries(rotations).slice(-OUTLINE_ROTATIONS));
+  return { number, time, previous, timeline, position, journal, rotations: proofs };
+}
+
+export const pointOfOutline = (outline: Outline, seal: number): Point => ({
+  ...outlineOf(outline),
+  ...{ seal, id: '', repository: '', lockholm: '', node: '', schema: 0, hasChanges: false, isLone: false },
+  ...{ domainKeys: [], segments: [], clusters: [], staleClusters: [], content: null, pending: [] },
+});
+
+export const needsOtherSeal = (
+  { name, summary }: { name: string; summary: Point },
+  damage: readonly string[] = [],
+): BackupError =>
+  new BackupError(
+    'seal',
+    [
+      ...damage,
+      `${name} is encrypted for another seal: use generation ${summary.seal} of the seal of its server`,
+    ].join('; '),
+  );
+
+export interface CopiedCluster extends ClusterImage {
+  /** The name of the copy in the repository. */
+  readonly copy: string;
+}
+
+/** The summary of a content index. */
+export interface ContentSummary {
+  /** The number of files and ranges that the server no longer had, or that were damaged. */
+  readonly lost: number;
+  /** The rows of the first few of those. */
+  readonly lostRows?: readonly string[];
+  /** The number of files and ranges whose rows have no checksum. */
+  readonly unchecked?: number;
+}
+
+/** The head of a record. Paths are relative to the data folder, and MACs are in base64. */
+export type RecordHead =
+  | readonly [kind: 'row', table: string, id: string, version: number, mac: string]
+  | readonly [kind: 'outbox', id: string, envelopeSize: number, mac: string]
+  | readonly [kind: 'range', path: string, at: number, isChecked?: true]
+  | readonly [kind: 'file', path: string]
+  | readonly [kind: 'list', path: string, at: number, files: readonly FileRef[]]
+  | readonly [kind: 'lost', path: string, row: string];
+
+/** Returns the offset that identifies content within its file, or -1 for a whole file. */
+export const offsetOf = ({ range }: FileRef): number => (range === 'whole' ? -1 : range.at);
+
+export const rowOfRecord = (
+  [, table, id, version, mac]: Extract<RecordHead, { 0: 'row' }>,
+  content: Buffer,
+): Row => ({ table, id, version, content, mac: Buffer.from(mac, 'base64') });
+
+/** Holes of a compacted file read as zeros, and ciphertext does not. */
+export const isHole = (bytes: Buffer): boolean => bytes.length > 0 && bytes.every((byte) => byte === 0);
+
+export const staleClusterText = ({ clusterId, problem }: Omit<StaleCluster, 'account'>): string =>
+  `the latest keys and users of HSM cluster ${clusterId} may not be in the backup: ${problem}`;

@@ -1,0 +1,67 @@
+/** The file that marks a restored data folder until its first start: docs/formats/backup-repository.md. */
+
+import type { Row } from '../../platform/database/contract.ts';
+import type { RowAuthenticator } from '../../platform/database/rows-contract.ts';
+import { restoreMarkPath } from '../../platform/files/data-files.ts';
+import { readFileIfExists } from '../../platform/files/durable-file.ts';
+import type { ClusterImage } from '../../services/cloudhsm/index.ts';
+import { BackupError } from '../errors.ts';
+
+export interface RestoreMark {
+  readonly format: 2;
+  /** Unique for this restore. */
+  readonly id: string;
+  /** The id and the path of the repository or lone snapshot. */
+  readonly backup: string;
+  readonly path: string;
+  /** The time of the restored state, in milliseconds since the epoch. */
+  readonly time: number;
+  /** The hash of the restored point; null after a rollback, when the server may have had later states. */
+  readonly newestPoint: string | null;
+  /** See `Point.seal`. */
+  readonly seal?: number;
+  /** Set if the rows are in PostgreSQL. A restore in place has read nothing, so it has no proofs. */
+  readonly store?: 'filled' | 'in-place';
+  /** Set if the restore has filled the folder of a new volume host: its id, and the ids of its images. */
+  readonly volumeHost?: { readonly id: string; readonly images: readonly string[] };
+  readonly clusters: readonly ClusterImage[];
+  /** What the first start authenticates, as rows with content and MAC in hexadecimal. */
+  readonly proofs: readonly (Omit<Row, 'content' | 'mac'> & Readonly<Record<'content' | 'mac', string>>)[];
+}
+
+export const markProof = (row: Row): RestoreMark['proofs'][number] => ({
+  ...row,
+  content: Buffer.from(row.content).toString('hex'),
+  mac: Buffer.from(row.mac).toString('hex'),
+});
+
+/** Returns undefined unless this is the first start after a restore. Rejects with BackupError `damaged`. */
+export async function readRestoreMark(data: string): Promise<RestoreMark | undefined> {
+  const path = restoreMarkPath(data);
+  const content = await readFileIfExists(path);
+  if (content === undefined) return undefined;
+  const mark = await Promise.try(() => JSON.parse(content) as RestoreMark).catch(() => undefined);
+  if (mark?.format === 2 && (mark.proofs?.length > 0 || mark.store === 'in-place')) return mark;
+  throw new BackupError(
+    'damaged',
+    `${path} is damaged or from another version: restore the backup again, into a new folder`,
+  );
+}
+
+/** Checks the MACs of what was restored. The domain state must be loaded. Rejects with BackupError `damaged`. */
+export async function verifyRestored(
+  { proofs, path }: RestoreMark,
+  authenticator: RowAuthenticator,
+): Promise<void> {
+  const rows = proofs.map((row) => ({
+    ...row,
+    content: Buffer.from(row.content, 'hex'),
+    mac: Buffer.from(row.mac, 'hex'),
+  }));
+  if (rows.length > 0 && (await authenticator.verify(rows)).includes(false))
+    throw new BackupError(
+      'damaged',
+      `the backup ${path} that this folder was restored from was changed after it was made: do not use it, and find out ` +
+        'who can write to it. Restore another backup into a new folder',
+    );
+}

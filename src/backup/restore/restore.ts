@@ -1,0 +1,344 @@
+/** Restores one point into a new data folder, without a server. Only a repository in a bucket needs the seal. */
+
+import { randomUUID } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { mkdir, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import { canonicalJson } from '../../core/canonical-json.ts';
+import { assertDefined } from '../../core/ids.ts';
+import { HSM_BACKUPS_FOLDER } from '../../hsm-host/files.ts';
+import { parseEnvelope } from '../../platform/audit/entry.ts';
+import { openJournal } from '../../platform/audit/journal/journal.ts';
+import { readJournalFiles } from '../../platform/audit/journal/read-files.ts';
+import type { RetentionStart } from '../../platform/audit/journal/retention.ts';
+import { SegmentReader } from '../../platform/audit/journal/segment-reader.ts';
+import type { BucketSettings } from '../../platform/bucket/settings.ts';
+import type { OutboxRow } from '../../platform/database/contract.ts';
+import { openDataFolder } from '../../platform/database/data-folder.ts';
+import type { Database } from '../../platform/database/postgres/database.ts';
+import { requireEmpty } from '../../platform/database/postgres/loader.ts';
+import type { StoreLoader } from '../../platform/database/sqlite/loader.ts';
+import { openDiskMap, openStoreLoader } from '../../platform/database/sqlite/loader.ts';
+import type { Table } from '../../platform/database/table.ts';
+import {
+  JOURNAL_FOLDER,
+  journalPath,
+  laterCallsPath,
+  nodePath,
+  restoreMarkPath,
+  storePath,
+} from '../../platform/files/data-files.ts';
+import { syncFolder } from '../../platform/files/durable-file.ts';
+import { ignoreMissing } from '../../platform/files/missing-files.ts';
+import type { ClusterImage } from '../../services/cloudhsm/index.ts';
+import { BackupError, damagedFile } from '../errors.ts';
+import { isLegacyBackup } from '../legacy/check.ts';
+import { restoreLegacy } from '../legacy/restore.ts';
+import type { Archive } from '../repository/archive.ts';
+import { openArchive, proofRow, readRecords } from '../repository/archive.ts';
+import { folderRepository } from '../repository/folder.ts';
+import type { Point } from '../repository/point.ts';
+import { rowOfRecord, staleClusterText } from '../repository/point.ts';
+import type { Repository } from '../repository/repository.ts';
+import { copyName } from '../repository/repository.ts';
+import { withProgress } from '../verify.ts';
+import { captureTable } from '../volumes/capture.ts';
+import { hasDisks, type RestoredVolumes, restoreVolumes } from '../volumes/restore.ts';
+import type { WantedContent, WantedRef } from './content.ts';
+import { findWanted, restoreContent } from './content.ts';
+import { toLaterCall } from './later-calls.ts';
+import type { RestoreMark } from './mark.ts';
+import { markProof } from './mark.ts';
+import type { RestorePlan } from './plan.ts';
+import { lastCompleteTime, planRestore } from './plan.ts';
+import { TargetBucket } from './target-bucket.ts';
+import { syncTree, TargetFiles } from './target-files.ts';
+import { markInPlace, moveRows, requireNoLocalData, restoreInPlace } from './target-store.ts';
+import { TargetVolumes } from './target-volumes.ts';
+
+export interface RestoreOptions {
+  readonly backup: string;
+  /** Default: the folder `backup`. */
+  readonly repository?: Repository | undefined;
+  /** It must be empty or not exist. */
+  readonly data: string;
+  readonly tables: readonly Table<object>[];
+  /** Milliseconds since the epoch. Default: the newest point. */
+  readonly at?: number | undefined;
+  /** For a backup in the earlier format, a copy of the server's folder `objects/`. */
+  readonly objects?: string | undefined;
+  /** An unused prefix that takes the content of objects, instead of the data folder. */
+  readonly objectBucket?: BucketSettings | undefined;
+  /** An empty database that takes the rows. The data folder is then that of the first node. */
+  readonly database?: Database | undefined;
+  /** With `database`, an empty folder for a new volume host. Otherwise nodes keep the host that they had. */
+  readonly volumeData?: string | undefined;
+  /** Only marks the database, which PostgreSQL has put back to the time `at`, as restored. */
+  readonly inPlace?: boolean | undefined;
+  /** Called before the long work, with the time that will be restored and the losses known so far. */
+  readonly chosen?: (time: number, losses: readonly string[]) => void;
+  /** Called with the number of bytes read so far. */
+  readonly progress?: (bytes: number) => void;
+}
+
+export interface Restored {
+  readonly mark: RestoreMark;
+  readonly losses: readonly string[];
+  readonly volumeTimes?: RestoredVolumes['volumeTimes'];
+  /** Whether the rows have volumes or snapshots whose content was left on their host. */
+  readonly keepsVolumeHost?: boolean;
+  /** If content is missing, the time of the last point that has all of its content. */
+  readonly lastComplete?: number | undefined;
+}
+
+const MAX_NAMED = 1000;
+
+/** The folder gets its name only when it is complete, so if this rejects, nothing was changed. */
+export async function restoreBackup(options: RestoreOptions): Promise<Restored> {
+  const { data, backup, database, inPlace } = options;
+  if (database && !inPlace) await requireEmpty(database, database.name);
+  const found = await stat(data).catch(ignoreMissing);
+  if (found !== undefined && (!found.isDirectory() || (await readdir(data)).length > 0))
+    throw new BackupError(
+      'target',
+      `${data} exists and is not empty: a backup is restored into a new folder. Nothing was changed`,
+    );
+  const partial = join(dirname(data), `.${basename(data)}.restoring`);
+  await mkdir(partial, { mode: 0o700 }).catch(({ code }: NodeJS.ErrnoException) => {
+    const advice =
+      code === 'EEXIST'
+        ? 'remove it unless another restore is running'
+        : 'its parent must exist and be writable';
+    throw new BackupError('target', `${partial} cannot be created (${code}): ${advice}`);
+  });
+  using bucket = options.objectBucket && new TargetBucket(options.objectBucket, partial);
+  let volumes: TargetVolumes | undefined;
+  try {
+    if (options.volumeData !== undefined) volumes = await TargetVolumes.open(options.volumeData, data);
+    await openDataFolder(partial);
+    const restored = inPlace
+      ? {
+          mark: await markInPlace(repositoryOf(options), backup, assertDefined(options.at, 'time')),
+          losses: [],
+        }
+      : await fill(options, partial, isLegacyBackup(backup) ? restoreLegacy : restorePoint, bucket, volumes);
+    await writeFile(restoreMarkPath(partial), `${canonicalJson(restored.mark)}\n`, { mode: 0o600 });
+    await syncTree(partial);
+    await volumes?.finish();
+    if (database && inPlace) await restoreInPlace(database, restored.mark, options.tables);
+    else if (database) await moveRows(partial, database, restored.mark);
+    // This replaces an empty folder, but fails for any other (rename(2)).
+    await rename(partial, data);
+    await syncFolder(dirname(data));
+    return restored;
+  } catch (error) {
+    if (existsSync(partial)) await Promise.all([bucket?.discard(), volumes?.discard()]);
+    throw error;
+  } finally {
+    await rm(partial, { recursive: true, force: true });
+  }
+}
+
+const repositoryOf = ({ repository, backup }: RestoreOptions): Repository =>
+  repository ?? folderRepository(backup);
+
+async function fill(
+  options: RestoreOptions,
+  folder: string,
+  restore: typeof restorePoint,
+  bucket: TargetBucket | undefined,
+  volumes: TargetVolumes | undefined,
+): Promise<Restored> {
+  if ((bucket || options.database) && restore !== restorePoint)
+    throw new BackupError('target', 'a backup in the earlier format can only be restored into a folder');
+  using files = new TargetFiles(folder);
+  using wanted = openDiskMap<WantedRef>(join(folder, 'wanted.db'));
+  const restored = await restore(options, files, wanted, bucket, volumes);
+  const missing = new Set<string>();
+  let more = 0;
+  for (const [, { row }] of wanted.entries('')) {
+    if (missing.size < MAX_NAMED) missing.add(`the content of ${row} is missing`);
+    else more += 1;
+  }
+  if (more > 0)
+    missing.add(`${more} more files or ranges are missing: lockholm storage check names their objects`);
+  return { ...restored, losses: [...restored.losses, ...missing] };
+}
+
+async function restorePoint(
+  options: RestoreOptions,
+  files: TargetFiles,
+  wanted: WantedContent,
+  bucket?: TargetBucket,
+  host?: TargetVolumes,
+): Promise<Restored> {
+  const { backup: path, at, tables, database } = options;
+  if (options.objects !== undefined)
+    throw new BackupError(
+      'target',
+      'this backup has its content: leave out --objects, or name a bucket to fill',
+    );
+  const repository = withProgress(repositoryOf(options), options.progress);
+  const plan = await planRestore(repository, at);
+  const point = plan.target.summary;
+  const losses = [...plan.damage, ...point.staleClusters.map(staleClusterText)];
+  options.chosen?.(point.time, losses);
+  using store = openStoreLoader(storePath(files.folder));
+  if (point.schema > store.schema)
+    throw new BackupError(
+      'newer',
+      `Lockholm ${point.lockholm} wrote this backup: restore it with that version or a later one`,
+    );
+  // The first start appends only the outbox of its own node, in SQLite.
+  const events = new Map<string, OutboxRow>();
+  await applyPlan(repository, plan, files, {
+    put: store.put,
+    addEvent: (event) =>
+      database || parseEnvelope(event).node !== point.node
+        ? events.set(event.id, event)
+        : store.addEvent(event),
+  });
+  await appendMissing(files.folder, point.node, events);
+  store.finish(point.position);
+  await writeFile(nodePath(files.folder), `${point.node}\n`, { mode: 0o600 });
+  // `restoreVolumes` reads the manifests of captures.
+  await findWanted(
+    wanted,
+    files.folder,
+    tables.filter(({ name }) => name !== captureTable.name),
+  );
+  if (database)
+    await requireNoLocalData(point, wanted, files.folder, {
+      hasBucket: bucket !== undefined,
+      hasVolumeFolder: host !== undefined,
+    });
+  await bucket?.claim(files);
+  await restoreContent(repository, point.number, wanted, files, bucket);
+  const volumes =
+    database && !host ? undefined : await restoreVolumes(repository, files.folder, (host ?? files).folder);
+  const clusters: ClusterImage[] = [];
+  for (const image of point.clusters) {
+    const file = { path: `${HSM_BACKUPS_FOLDER}/${image.backupId}`, sha256: image.content.sha256 };
+    if (await files.copy(repository, file, image.copy)) clusters.push(image);
+    else losses.push(staleClusterText({ ...image, problem: `${image.copy} is missing or damaged.` }));
+  }
+  const later =
+    at === undefined || point.isLone
+      ? []
+      : await saveLaterCalls(repository, point.hasChanges ? plan.target : plan.snapshot, files.folder);
+  const isNewest = at === undefined && !point.isLone && plan.damage.length === 0;
+  const proofs = [plan.snapshot, plan.target, ...later].map((archive) => markProof(proofRow(archive)));
+  return {
+    mark: {
+      format: 2,
+      id: randomUUID(),
+      backup: point.repository,
+      path,
+      time: point.time,
+      newestPoint: isNewest ? plan.target.hash : null,
+      clusters,
+      proofs,
+      ...(database && { store: 'filled' }),
+      ...(host && volumes && { volumeHost: { id: host.id, images: volumes.images } }),
+      ...(point.seal !== undefined && { seal: point.seal }),
+    },
+    losses: [...losses, ...(volumes?.losses ?? [])],
+    volumeTimes: volumes?.volumeTimes ?? {},
+    keepsVolumeHost: volumes === undefined && (await hasDisks(files.folder)),
+    lastComplete: wanted.entries('').next().done ? undefined : await lastCompleteTime(repository, point),
+  };
+}
+
+/** Appends the events that the restored journal lacks. */
+async function appendMissing(data: string, node: string, events: Map<string, OutboxRow>): Promise<void> {
+  if (events.size === 0) return;
+  const journal = await openJournal(journalPath(data), { node, segmentBytes: Infinity });
+  try {
+    // An event of another node had no index yet, so the journal cannot have it.
+    if (events.values().some((event) => parseEnvelope(event).node === node))
+      for await (const { id } of journal.read(0)) events.delete(id);
+    await Promise.all(events.values().map((event) => journal.append(event)));
+  } finally {
+    await journal.close();
+  }
+}
+
+/** Throws unless a path from a point belongs to the journal. */
+function segmentFile(path: string): string {
+  if (/^journal\/\d{12}\.(?:log|bodies)$/.test(path)) return path;
+  throw new BackupError('damaged', `the backup names the invalid path ${path}`);
+}
+
+/** Writes the journal, and passes the rows and the outbox to `store`. */
+async function applyPlan(
+  repository: Repository,
+  { snapshot, changes, target }: RestorePlan,
+  files: TargetFiles,
+  store: Pick<StoreLoader, 'put' | 'addEvent'>,
+): Promise<void> {
+  for (const path of snapshot.summary.segments)
+    if (!(await files.copy(repository, { path: segmentFile(path) }))) throw damagedFile(copyName(path));
+  for (const planned of [snapshot, ...changes]) {
+    const archive = await openArchive<Point>(repository, planned.name);
+    if (archive.hash !== planned.hash) throw damagedFile(planned.name);
+    for await (const [head, body] of readRecords(repository, archive)) {
+      if (head[0] === 'row') store.put(rowOfRecord(head, body));
+      else if (head[0] === 'range') files.write(segmentFile(head[1]), head[2], body);
+      else if (head[0] === 'outbox' && archive.summary.id === target.summary.id) {
+        const [, id, size, mac] = head;
+        store.addEvent({
+          id,
+          envelope: body.subarray(0, size),
+          body: body.subarray(size),
+          mac: Buffer.from(mac, 'base64'),
+        });
+      }
+    }
+  }
+  const { first } = target.summary.journal;
+  if (first === 0) return;
+  const reader = await SegmentReader.open(journalPath(files.folder), first);
+  await reader.close();
+  const kept: RetentionStart = { first, chain: reader.header.previous.toString('hex') };
+  files.write(`${JOURNAL_FOLDER}/kept.json`, 0, Buffer.from(`${JSON.stringify(kept)}\n`));
+}
+
+/** Lists the changes that a rollback undoes, if the repository has all of them. Returns the archives that it trusted. */
+async function saveLaterCalls(
+  repository: Repository,
+  target: Archive<Point>,
+  data: string,
+): Promise<readonly Archive[]> {
+  const point = target.summary;
+  const restored = new Set<string>();
+  for await (const [head] of readRecords(repository, target)) if (head[0] === 'outbox') restored.add(head[1]);
+  const plan = await planRestore(repository).catch((error: unknown) => {
+    if (!(error instanceof BackupError && error.code === 'seal')) throw error;
+  });
+  if (!plan || plan.damage.length > 0 || plan.target.summary.journal.first > point.journal.size) return [];
+  // The seal of the restored point cannot authenticate the points after a rotation.
+  if (plan.target.summary.seal !== point.seal) return [];
+  using files = new TargetFiles(join(data, 'later'));
+  // The newest point may have a change whose event had not reached the journal yet.
+  const outbox = new Map<string, OutboxRow>();
+  await applyPlan(repository, plan, files, {
+    put: () => undefined,
+    addEvent: (event) => outbox.set(event.id, event),
+  });
+  async function* events() {
+    for await (const entry of readJournalFiles(journalPath(files.folder), { from: point.journal.size })) {
+      outbox.delete(entry.id);
+      yield entry;
+    }
+    for (const event of outbox.values()) if (!restored.has(event.id)) yield event;
+  }
+  async function* lines(): AsyncGenerator<string> {
+    for await (const event of events()) {
+      const call = toLaterCall(event);
+      if (call !== undefined) yield `${JSON.stringify(call)}\n`;
+    }
+  }
+  await writeFile(laterCallsPath(data), lines(), { mode: 0o600 });
+  await rm(files.folder, { recursive: true });
+  return [plan.snapshot, plan.target];
+}

@@ -1,0 +1,90 @@
+/** Restores the content of objects into an unused prefix of a bucket. */
+
+import type { BucketSettings } from '../../platform/bucket/settings.ts';
+import {
+  ContentBucket,
+  checkUnused,
+  encodeMarker,
+  MARKER_KEY,
+  newMarker,
+  notEmpty,
+  RESTORED_MARKER,
+} from '../../services/s3/index.ts';
+import { ignoreDamage } from '../errors.ts';
+import { readCopy } from '../repository/copies.ts';
+import type { Repository } from '../repository/repository.ts';
+import type { TargetFiles } from './target-files.ts';
+
+const UPLOADS_AT_ONCE = 8;
+
+export class TargetBucket implements Disposable {
+  readonly #bucket: ContentBucket;
+  readonly #uploads = new Set<Promise<void>>();
+  #failure: { readonly error: unknown } | undefined;
+  #isClaimed = false;
+
+  constructor(settings: BucketSettings, folder: string) {
+    this.#bucket = new ContentBucket(settings, folder);
+  }
+
+  /** Marks the prefix as the restored server's. Rejects with BucketError unless it is unused. */
+  async claim(files: TargetFiles): Promise<void> {
+    const { client } = this.#bucket;
+    const marker = encodeMarker(newMarker());
+    await checkUnused(client);
+    if (!(await client.put(MARKER_KEY, marker, { ifAbsent: true }))) throw notEmpty(client);
+    this.#isClaimed = true;
+    files.write(RESTORED_MARKER, 0, marker);
+  }
+
+  /** Starts to store small content. `flush` reports failures. */
+  write(generation: string, bytes: Buffer): Promise<void> {
+    const sink = this.#bucket.sinkFor(generation);
+    return this.#start(sink.write(bytes).then(() => sink.finish()));
+  }
+
+  /** Starts to store the copy `name`, and calls `stored` unless that is missing or damaged. */
+  copy(generation: string, repository: Repository, name: string, stored: () => void): Promise<void> {
+    const sink = this.#bucket.sinkFor(generation);
+    const copying = readCopy(repository, name, (chunk) => sink.write(chunk)).then(
+      () => sink.finish().then(stored),
+      (error: unknown) => sink.abort().then(() => ignoreDamage(error)),
+    );
+    return this.#start(copying);
+  }
+
+  /** Resolves when everything is stored. */
+  async flush(): Promise<void> {
+    await Promise.all(this.#uploads);
+    if (this.#failure !== undefined) throw this.#failure.error;
+  }
+
+  /** Removes what a failed restore has written, as far as the store allows. The marker goes last. */
+  async discard(): Promise<void> {
+    await Promise.all(this.#uploads);
+    if (!this.#isClaimed) return;
+    const { client } = this.#bucket;
+    try {
+      for await (const { key } of client.list('content/')) await client.remove(key);
+      await client.remove(MARKER_KEY);
+    } catch {
+      // The next restore reports that the prefix is not empty.
+    }
+  }
+
+  [Symbol.dispose](): void {
+    this.#bucket.close();
+  }
+
+  /** Resolves when there is capacity for another upload. */
+  async #start(upload: Promise<void>): Promise<void> {
+    const tracked = upload
+      .catch((error: unknown) => {
+        this.#failure ??= { error };
+      })
+      .finally(() => this.#uploads.delete(tracked));
+    this.#uploads.add(tracked);
+    if (this.#uploads.size >= UPLOADS_AT_ONCE) await Promise.race(this.#uploads);
+    if (this.#failure !== undefined) await this.flush();
+  }
+}

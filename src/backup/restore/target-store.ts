@@ -1,0 +1,148 @@
+/**
+ * Restores into PostgreSQL. The command loads the rows. The journal needs the seal, and must not be taken on trust from
+ * the database, so it waits in a folder with the restore's mark until the first node starts there.
+ */
+
+import { randomUUID } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { readdir, rename, rm } from 'node:fs/promises';
+import { assertDefined } from '../../core/ids.ts';
+import { readJournalFiles } from '../../platform/audit/journal/read-files.ts';
+import { segmentsAmong } from '../../platform/audit/journal/segment-file.ts';
+import { SegmentReader } from '../../platform/audit/journal/segment-reader.ts';
+import { hasHead, readHead } from '../../platform/audit/postgres/head.ts';
+import { restoreLog } from '../../platform/audit/postgres/transfer.ts';
+import { endedSealTable, leaderTable } from '../../platform/database/nodes.ts';
+import type { Database } from '../../platform/database/postgres/database.ts';
+import { lastRestore, loadRows, markRestored } from '../../platform/database/postgres/loader.ts';
+import type { RowAuthenticator, Rows } from '../../platform/database/rows-contract.ts';
+import { openUnverifiedRows } from '../../platform/database/sqlite/inspect.ts';
+import { openSqliteStore } from '../../platform/database/sqlite/store.ts';
+import type { Table } from '../../platform/database/table.ts';
+import { journalPath, nodePath, storePath } from '../../platform/files/data-files.ts';
+import { hasVolumeHost, listDisks } from '../../services/ec2/index.ts';
+import { claimTable, generationOf, unusedContentTable } from '../../services/s3/index.ts';
+import { BackupError } from '../errors.ts';
+import { segmentId, segmentTable } from '../nodes/records.ts';
+import type { Point } from '../repository/point.ts';
+import { type Repository, readIdentity } from '../repository/repository.ts';
+import type { WantedContent } from './content.ts';
+import { type RestoreMark, readRestoreMark } from './mark.ts';
+
+/** Rejects with BackupError if the backup has anything that only a data folder can hold. */
+export async function requireNoLocalData(
+  { clusters, staleClusters }: Point,
+  wanted: WantedContent,
+  folder: string,
+  { hasBucket, hasVolumeFolder }: Readonly<Record<'hasBucket' | 'hasVolumeFolder', boolean>>,
+): Promise<void> {
+  const refuse = (what: string, advice: string) =>
+    new BackupError('target', `the backup has ${what}, and nodes keep nothing on disk. ${advice}`);
+  const remove = (what: string) =>
+    `Restore it into a folder, or delete ${what} on the server first (docs/operate/several-nodes.md)`;
+  const [cluster] = [...clusters, ...staleClusters];
+  if (cluster)
+    throw refuse(`HSMs of the server's own machine (${cluster.clusterId})`, remove('those clusters'));
+  using rows = openUnverifiedRows(storePath(folder));
+  const [disk] = await listDisks(rows);
+  if (disk && !hasVolumeFolder && !(await hasVolumeHost(rows)))
+    throw refuse(`volumes or snapshots (${disk.id})`, 'Name a folder for a volume host with --volume-data');
+  for (const [, ref] of wanted.entries('')) {
+    if (generationOf(ref) === undefined) throw refuse(`the file of ${ref.row}`, remove('that'));
+    if (!hasBucket)
+      throw refuse(
+        'objects',
+        'Name a bucket for them with --objects, --objects-endpoint and --objects-credentials. A restore does not take these from the settings',
+      );
+  }
+}
+
+/** Moves the rows of a restored folder into an empty database. */
+export async function moveRows(folder: string, database: Database, { id }: RestoreMark): Promise<void> {
+  await using closing = new AsyncDisposableStack();
+  closing.defer(async () => {
+    for (const suffix of ['', '-wal', '-shm']) await rm(storePath(folder) + suffix, { force: true });
+  });
+  const store = closing.adopt(await openSqliteStore(storePath(folder)), (open) => open.close());
+  await loadRows(
+    database,
+    closing.adopt(await store.cut(), (cut) => cut.close()),
+    id,
+  );
+}
+
+/** These describe the database and its bucket, which a restore in place does not replace. */
+const KEPT_IN_PLACE: readonly Table<object>[] = [
+  claimTable,
+  unusedContentTable,
+  leaderTable,
+  endedSealTable,
+  segmentTable,
+];
+
+/** Returns the mark for a database that PostgreSQL has put back to `time`. */
+export async function markInPlace(repository: Repository, path: string, time: number): Promise<RestoreMark> {
+  const { id: backup } = await readIdentity(repository);
+  const nothing = { newestPoint: null, clusters: [], proofs: [] };
+  return { format: 2, id: randomUUID(), backup, path, time, store: 'in-place', ...nothing };
+}
+
+/** Removes what no backup would have had, such as console sessions, and makes nodes wait for the restore. */
+export const restoreInPlace = (database: Database, { id }: RestoreMark, tables: readonly Table<object>[]) =>
+  markRestored(
+    database,
+    id,
+    tables
+      .filter((table) => table.backup === 'never' && !KEPT_IN_PLACE.includes(table))
+      .map(({ name }) => name),
+  );
+
+/**
+ * Returns whether another node has yet to complete a restore of the database. Rejects with BackupError if the data folder
+ * belongs to the restore of another store.
+ */
+export async function awaitsRestore(data: string, database: Database | undefined): Promise<boolean> {
+  const [mark, last] = [await readRestoreMark(data), database && (await lastRestore(database))];
+  if (mark === undefined) return last?.isComplete === false;
+  if (database === undefined ? mark.store === undefined : last?.id === mark.id) return false;
+  throw new BackupError(
+    'target',
+    `${data} completes the restore of another database: start it with the --store that it was restored with`,
+  );
+}
+
+/** Moves a restored folder's journal into the database. The restore's mark MUST have been verified. */
+export async function moveJournal(
+  data: string,
+  database: Database,
+  rows: Rows,
+  authenticator: RowAuthenticator,
+): Promise<void> {
+  const [folder, moved] = [journalPath(data), `${journalPath(data)}.moved`];
+  if (existsSync(folder)) {
+    const segments = segmentsAmong(await readdir(folder));
+    const headers = await Array.fromAsync(segments, async (first) => {
+      const reader = await SegmentReader.open(folder, first);
+      await reader.close();
+      return reader.header;
+    });
+    const { node: name, first } = assertDefined(headers[0], 'segment');
+    // An earlier start may have been killed after this transaction.
+    if (!(await hasHead(database)))
+      await database.transaction((transaction) =>
+        restoreLog(
+          { database: transaction, authenticator },
+          { name, first, segments, entries: readJournalFiles(folder) },
+        ),
+      );
+    const { size: restoredTo } = (await readHead({ database, authenticator })).head;
+    // The nodes continue these files, so that they can continue the repository.
+    for (const { first: start, version, previous } of headers) {
+      const [id, value] = [segmentId(start), { version, previous: previous.toString('hex'), restoredTo }];
+      await rows.commit(segmentTable.upsert(id, await rows.get(segmentTable, id), value));
+    }
+    await rm(nodePath(data), { force: true });
+    await rename(folder, moved);
+  }
+  await rm(moved, { recursive: true, force: true });
+}

@@ -1,0 +1,184 @@
+/** Connects backups with the store, the journal and the services. */
+
+import { relative, sep } from 'node:path';
+import { lockholmVersion } from '../cli/version.ts';
+import { assertDefined } from '../core/ids.ts';
+import { tableNamed } from '../operator/tables.ts';
+import { freeSpace } from '../platform/files/disk-space.ts';
+import type { ClockGuard } from '../platform/jobs/clock-guard.ts';
+import type { ServiceHost } from '../platform/service/host.ts';
+import type { StartContext, StoreAndJournal } from '../server/front/store-and-journal.ts';
+import type { Unsealed } from '../server/front/unseal.ts';
+import type { ClusterImages } from '../services/cloudhsm/index.ts';
+import { keyTable } from '../services/kms/index.ts';
+import { ContentBucket, contentBucketOf } from '../services/s3/index.ts';
+import { backupBucket } from '../settings/backup.ts';
+import type { VolumeClient } from '../volume-host/client.ts';
+import { BackupError } from './errors.ts';
+import { dropRemovedFolder } from './legacy/removed-folder.ts';
+import { JournalSegments } from './nodes/journal-segments.ts';
+import { PROGRESS_ROW, progressTable } from './nodes/records.ts';
+import { SharedBackup } from './nodes/shared-backup.ts';
+import { listBackups } from './record.ts';
+import type { Suspension } from './restore/suspension.ts';
+import { Captures } from './volumes/captures.ts';
+import type { Backup } from './write/backup.ts';
+import { CommitTracker } from './write/commit-tracker.ts';
+import { ContinuousBackup } from './write/continuous.ts';
+import { LoneSnapshots } from './write/lone-snapshots.ts';
+import { type BackupSource, cutFiles } from './write/source.ts';
+
+const MIN_FREE_BYTES = 2 * 1024 ** 3;
+/** This allows for the difference between the clocks of two nodes. */
+const RECENT_MS = 150_000;
+
+export interface BackupSiblings {
+  readonly host: ServiceHost;
+  readonly clusters: ClusterImages;
+  readonly volumeHost: VolumeClient;
+  readonly guard: ClockGuard;
+  readonly suspension: Suspension;
+}
+
+/** Creates the writers of the repository and of lone snapshots. The repository is not touched before `start`. */
+export async function bindBackup(
+  { settings, live, log, clock, closing, seal }: StartContext,
+  { store, postgres, commits, node, leader, audit, fileJournal, events, retention }: StoreAndJournal,
+  { domain, rows, authenticator }: Unsealed,
+  { host, clusters, volumeHost, guard, suspension }: BackupSiblings,
+) {
+  const { data, backup: path } = settings;
+  const place = backupBucket(settings);
+  const bucket = place && {
+    settings: place,
+    key: assertDefined((await seal({ call: 'backup-key' })).BackupKey, 'backup key'),
+  };
+  if (path !== null && !bucket && relative(data, path).split(sep)[0] !== '..')
+    throw new BackupError(
+      'target',
+      `the repository ${path} is in the data folder: choose a place on another disk`,
+    );
+  const stopping = new AbortController();
+  const objects = contentBucketOf(live.current);
+  const { journal } = audit;
+  const tracker = commits instanceof CommitTracker ? commits : undefined;
+  const segments = postgres && new JournalSegments({ store: postgres, journal, rows, authenticator });
+  const source: BackupSource = {
+    data,
+    node: journal.name,
+    clock,
+    store,
+    rows,
+    journal,
+    cut: () => segments?.cut() ?? cutFiles(data, assertDefined(fileJournal, 'journal in files'), store),
+    authenticator,
+    domain,
+    clusters: { take: (known, renew, save) => clusters.take(known, renew, save, tracker?.hasUnsavedHsmKeys) },
+    captures: new Captures({ data, rows, clock, log, host: volumeHost, signal: stopping.signal, mayRemove }),
+    bucket: objects && closing.adopt(new ContentBucket(objects, data), (open) => open.close()),
+    isContinuous: path !== null,
+    tableNamed,
+    lockholm: lockholmVersion(),
+    passwordChanges: () => tracker?.passwordChanges ?? 0,
+    timeline: () => suspension.restore?.value.id ?? '',
+    async listedFiles(table, row) {
+      const owner = host.running.find(({ definition }) => definition.tables.includes(table));
+      if (owner === undefined || owner.definition.content === 'none')
+        throw new TypeError(`table ${table.name} has no lists`);
+      return owner.definition.content.listedFiles(table, row, owner.started);
+    },
+  };
+  const isDiskNearlyFull = (): boolean => {
+    if (postgres !== undefined) return false;
+    const { bytes, total } = freeSpace(data);
+    return bytes < Math.min(MIN_FREE_BYTES, Math.max(total / 25, 128 * 1024 ** 2));
+  };
+  const lone = closing.adopt(new LoneSnapshots(source, events, log, postgres && node), (open) => open.stop());
+  let isStarted = false;
+  let refusal: BackupError | undefined;
+  const parts = {
+    source,
+    bucket,
+    guard,
+    log,
+    isDiskNearlyFull,
+    days: () => live.current.backupDays,
+    continues() {
+      const restore = suspension.restore?.value;
+      return (restore?.promoted === 'up-to-date' && restore.newestPoint) || undefined;
+    },
+    behind(error: BackupError) {
+      refusal = error;
+      // The supervisor restarts the front, which then refuses to start and so ends the server.
+      if (isStarted) process.exit(1);
+    },
+  };
+  async function track(repository: string): Promise<Backup> {
+    if (commits instanceof CommitTracker) {
+      const own = new ContinuousBackup({ ...parts, path: repository, beforeCut: commits.beforeCut });
+      commits.backup = own;
+      return own;
+    }
+    const shared = new SharedBackup({ ...parts, path: repository, rows, leader, commits });
+    await commits.track({ rows, authenticator, save: () => shared.save(), probe: () => shared.probe() });
+    return shared;
+  }
+  const continuous = path === null ? undefined : await track(path);
+  retention.backupNeeds = () => (continuous ? (continuous.state.newest?.segment ?? 0) : Infinity);
+  closing.defer(() => continuous?.stop());
+  closing.defer(() => stopping.abort(new Error('the server stopped')));
+
+  if (postgres === undefined) await lone.recover();
+  else closing.defer(leader.whileLeading(recoverOthers));
+
+  async function mayRemove(): Promise<boolean> {
+    await lone.copied(isDiskNearlyFull);
+    // Another node may be writing a lone snapshot.
+    if (postgres && (await listBackups(rows)).some(({ value }) => value.status === 'Running')) return false;
+    return (await continuous?.mayRemove()) ?? true;
+  }
+
+  function recoverOthers(): () => void {
+    const recover = () =>
+      lone.recover().catch((error: unknown) => log.warn('a backup was not recorded', { error }));
+    const recovering = setInterval(recover, 60_000).unref();
+    return () => clearInterval(recovering);
+  }
+
+  async function dropRemoved(): Promise<void> {
+    const now = clock.now();
+    const hasSnapshot = continuous?.state.hasCompleteSnapshot ?? false;
+    if ((await guard.check(now)) === undefined) await dropRemovedFolder(data, rows, now, hasSnapshot);
+  }
+  const timer = setInterval(
+    () =>
+      postgres ??
+      dropRemoved().catch((error: unknown) => log.warn('objects/removed was not deleted', { error })),
+    60_000,
+  ).unref();
+  closing.defer(() => clearInterval(timer));
+
+  return {
+    rows,
+    path,
+    continuous,
+    lone,
+    suspension,
+    /** Rejects with BackupError if the server is behind its repository. */
+    async start(): Promise<void> {
+      await continuous?.start();
+      isStarted = true;
+      if (refusal !== undefined) throw refusal;
+      if (path === null && !live.current.dev && (await rows.count(keyTable, '')) > 0)
+        log.warn('this server holds keys and has no backup repository', {
+          advice: 'run lockholm backup init FOLDER, and start with --backup FOLDER',
+        });
+    },
+    mayRemove,
+    /** Whether the leader writes a repository that this node's calls do not wait for. */
+    async differsFromLeader(): Promise<boolean> {
+      const progress = postgres && (await rows.get(progressTable, PROGRESS_ROW))?.value;
+      return progress !== undefined && progress.path !== path && clock.now() - progress.time < RECENT_MS;
+    },
+  };
+}

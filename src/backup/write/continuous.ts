@@ -1,0 +1,280 @@
+/** Keeps a repository up to date, and decides how long others wait for it. */
+
+import { setTimeout as delay } from 'node:timers/promises';
+import { messageOf } from '../../core/errors.ts';
+import { assertDefined } from '../../core/ids.ts';
+import type { Log } from '../../core/log.ts';
+import { TaskQueue } from '../../core/task-queue.ts';
+import { coalesceRuns } from '../../platform/database/coalesce-runs.ts';
+import type { CallProcess } from '../../platform/processes/call-process.ts';
+import { BackupError } from '../errors.ts';
+import { accessThrough, repositoryProcess } from '../repository/access.ts';
+import type { Archive } from '../repository/archive.ts';
+import type { Point } from '../repository/point.ts';
+import type { Backup, BackupState } from './backup.ts';
+import type { BackupSession, SessionParts } from './session.ts';
+import { openSession, readHead } from './session.ts';
+
+const POINT_EVERY_MS = 5000;
+const MAINTAIN_EVERY_MS = 600_000;
+const RETRY_MS = 1000;
+/** Calls and removals stop waiting after this long without progress. */
+const STALL_MS = 5000;
+const POLL_MS = 250;
+
+export interface ContinuousParts extends SessionParts {
+  readonly log: Log;
+  /** Called before each cut. The function that it returns is called once the point is durable. */
+  readonly beforeCut: () => (point: Point) => Promise<void>;
+  readonly isDiskNearlyFull: () => boolean;
+  /** Called if the server is behind its repository. It MUST stop the server. */
+  readonly behind: (error: BackupError) => void;
+  /** On several nodes, see `Term.confirm`. */
+  readonly confirm?: () => Promise<void>;
+}
+
+export class ContinuousBackup implements Backup {
+  readonly #parts: ContinuousParts;
+  readonly #child: CallProcess;
+  readonly #maintenance = new TaskQueue();
+  readonly #writePoint = coalesceRuns(() => this.#write());
+  #abort = new AbortController();
+  #opening: Promise<BackupSession> | undefined;
+  #session: BackupSession | undefined;
+  #timer: NodeJS.Timeout | undefined;
+  #isStopped = false;
+  #wantsSnapshot = false;
+  #nextPoint = 0;
+  #nextMaintenance = 0;
+  #maintenanceRetryMs = RETRY_MS;
+  /** The last failure. It stays until the content has caught up too. */
+  #failure: string | undefined;
+  #maintenanceFailure: string | undefined;
+  /** Whether no point was written since the last failure. */
+  #isDown = false;
+  /** Each checks whether a wait should be given up. */
+  readonly #waits = new Set<(isDiskNearlyFull: boolean) => void>();
+
+  constructor(parts: ContinuousParts) {
+    this.#parts = parts;
+    this.#child = repositoryProcess(parts);
+  }
+
+  get state(): BackupState {
+    const [session, { problem }] = [this.#session, this];
+    const point = session?.writer.head?.summary;
+    return {
+      ...(problem !== undefined && { problem }),
+      ...(session && { id: session.id }),
+      ...(point && {
+        newest: { time: point.time, staleClusters: point.staleClusters, segment: point.journal.last.first },
+      }),
+      incomplete: session?.writer.incomplete ?? 0,
+      hasCompleteSnapshot: session?.snapshots().some(({ lost }) => lost === 0) ?? false,
+    };
+  }
+
+  /** Whether calls do not wait, because the repository has failed. */
+  get isDown(): boolean {
+    return this.#isDown || this.#isStalled;
+  }
+
+  get problem(): string | undefined {
+    return this.#isStalled ? 'it does not respond' : (this.#failure ?? this.#maintenanceFailure);
+  }
+
+  get #isStalled(): boolean {
+    return this.#child.silentMs > STALL_MS;
+  }
+
+  get #isAvailable(): boolean {
+    return this.#timer !== undefined && !this.#isDown && !this.#isStalled && !this.#isStopped;
+  }
+
+  /** Starts writing. Resolves when the repository has been compared with the server, or has proved unavailable. */
+  async start(): Promise<void> {
+    this.#timer ??= setInterval(() => this.#tick(), POLL_MS).unref();
+    await this.#wait(() => this.#open());
+  }
+
+  /** Writes a last point. Content that it lacks is copied after the next start. */
+  async stop(): Promise<void> {
+    await Promise.race([this.save(), delay(STALL_MS, undefined, { ref: false })]);
+    this.#isStopped = true;
+    clearInterval(this.#timer);
+    this.#abort.abort(new Error('the server stopped'));
+    this.#child.kill();
+    for (const check of this.#waits) check(false);
+  }
+
+  /** Returns the newest point, without writing to the repository. */
+  async peek(): Promise<Archive<Point> | undefined> {
+    return (await readHead(accessThrough(this.#child, new AbortController().signal), this.#parts.source))
+      .head;
+  }
+
+  /** Returns whether all commits so far have become durable in the repository. */
+  async save(): Promise<boolean> {
+    const isSaved = await this.#wait(this.#writePoint);
+    if (!isSaved && this.#isAvailable)
+      this.#report('a point is waiting for the database, an engine or an HSM');
+    return isSaved;
+  }
+
+  /** Starts a point soon. */
+  wake(): void {
+    if (!this.#isDown) this.#nextPoint = 0;
+  }
+
+  /** Returns whether the repository takes writes now. */
+  probe(): Promise<boolean> {
+    return this.#wait(() => this.#use((session) => session.probe()));
+  }
+
+  /** See `BackupView.mayRemove`. */
+  async mayRemove(): Promise<boolean> {
+    await this.#wait(async () => (await this.#open()).writer.copied(), true);
+    return !this.#isStopped;
+  }
+
+  async prune(): Promise<number> {
+    await this.maintain(true);
+    return assertDefined(this.#session?.snapshots().at(-1), 'snapshot').time;
+  }
+
+  /** See `BackupSession.maintain`. */
+  maintain(now: boolean): Promise<void> {
+    return this.#maintenance.run(async () => {
+      try {
+        await this.#writePoint();
+        await (await this.#open()).maintain((withSnapshot) => {
+          this.#wantsSnapshot ||= withSnapshot;
+          return this.#writePoint();
+        }, now);
+        this.#maintenanceFailure = undefined;
+        this.#maintenanceRetryMs = RETRY_MS;
+      } catch (error) {
+        if (!this.#isDown && !this.#isStopped) {
+          this.#maintenanceFailure = messageOf(error);
+          this.#parts.log.error('the backup repository was not pruned', {
+            problem: this.#maintenanceFailure,
+          });
+          if (!(error instanceof BackupError && error.code === 'damaged')) this.#retryMaintenance();
+        }
+        throw error;
+      }
+    });
+  }
+
+  /** Only a success ends the alert, which should not outlast a brief outage by minutes. */
+  #retryMaintenance(): void {
+    this.#nextMaintenance = performance.now() + this.#maintenanceRetryMs;
+    this.#maintenanceRetryMs = Math.min(2 * this.#maintenanceRetryMs, MAINTAIN_EVERY_MS);
+  }
+
+  #tick(): void {
+    const isFull = this.#waits.size > 0 && this.#parts.isDiskNearlyFull();
+    for (const check of this.#waits) check(isFull);
+    if (this.#isStalled) {
+      this.#report('it does not respond');
+      this.#session?.writer.releaseDatabase();
+      return;
+    }
+    // Failures are reported where they occur.
+    const now = performance.now();
+    if (now >= this.#nextPoint) {
+      this.#nextPoint = now + POINT_EVERY_MS;
+      this.#writePoint().catch(() => undefined);
+    }
+    if (now >= this.#nextMaintenance && this.#failure === undefined) {
+      this.#nextMaintenance = now + MAINTAIN_EVERY_MS;
+      this.maintain(false).catch(() => undefined);
+    }
+  }
+
+  #write(): Promise<void> {
+    return this.#use(async ({ writer }, signal) => {
+      const withSnapshot = this.#wantsSnapshot;
+      this.#wantsSnapshot = false;
+      this.#nextPoint = performance.now() + POINT_EVERY_MS;
+      const saved = this.#parts.beforeCut();
+      await saved(await writer.write(withSnapshot));
+      if (signal.aborted) return;
+      this.#isDown = false;
+      if (this.#failure !== undefined)
+        writer.copied().then(
+          () => signal.aborted || this.#report(undefined),
+          () => undefined,
+        );
+    });
+  }
+
+  async #use(work: (session: BackupSession, signal: AbortSignal) => Promise<void>): Promise<void> {
+    const opening = this.#open();
+    const abort = this.#abort;
+    try {
+      await work(await opening, abort.signal);
+    } catch (error) {
+      this.#fail(abort, error);
+      throw error;
+    }
+  }
+
+  #open(): Promise<BackupSession> {
+    if (this.#isStopped || this.#timer === undefined)
+      return Promise.reject(new Error('the backup is not running'));
+    const abort = this.#abort;
+    const failed = (error: unknown): void => this.#fail(abort, error);
+    this.#opening ??= (async () => {
+      try {
+        const access = accessThrough(this.#child, abort.signal, this.#parts.confirm);
+        this.#session = await openSession(this.#parts, access, failed);
+        // An idle server writes no point, so only this shows whether an outage is over.
+        await this.#session.probe();
+        return this.#session;
+      } catch (error) {
+        failed(error);
+        throw error;
+      }
+    })();
+    return this.#opening;
+  }
+
+  /** Ends the session that `abort` belongs to. */
+  #fail(abort: AbortController, error: unknown): void {
+    if (abort.signal.aborted) return;
+    abort.abort(error);
+    this.#abort = new AbortController();
+    this.#opening = undefined;
+    this.#isDown = true;
+    this.#nextPoint = performance.now() + RETRY_MS;
+    this.#report(messageOf(error));
+    if (error instanceof BackupError && error.code === 'behind') this.#parts.behind(error);
+  }
+
+  #report(problem: string | undefined): void {
+    const { log, path } = this.#parts;
+    if (problem !== undefined && this.#failure === undefined)
+      log.error('the backup repository cannot be written', { path, problem });
+    if (problem === undefined && this.#failure !== undefined)
+      log.info('the backup repository has caught up', { path });
+    this.#failure = problem;
+  }
+
+  /** Returns whether the work succeeded before the wait was given up. */
+  async #wait(work: () => Promise<unknown>, needsSpace = false): Promise<boolean> {
+    if (!this.#isAvailable) return false;
+    const began = performance.now();
+    const { promise, resolve } = Promise.withResolvers<boolean>();
+    const check = (isFull: boolean): void => {
+      const idle = performance.now() - Math.max(began, this.#child.lastProgress);
+      if (!this.#isAvailable || idle > STALL_MS || (needsSpace && isFull)) resolve(false);
+    };
+    this.#waits.add(check);
+    work().then(
+      () => resolve(true),
+      () => resolve(false),
+    );
+    return promise.finally(() => this.#waits.delete(check));
+  }
+}

@@ -1,0 +1,29 @@
+/** Waits for the places that a backup reads content from. */
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { BucketError } from '../../platform/bucket/errors.ts';
+import { VolumeError } from '../../volume-host/errors.ts';
+import type { Repository } from '../repository/repository.ts';
+
+const RETRY_MS = 5000;
+
+export type Patiently = <T>(work: () => Promise<T>) => Promise<T>;
+
+/**
+ * Returns a function that repeats work until the bucket or the volume host is back. A failure would count as an outage of
+ * the repository, and so refuse new KMS keys. A lone snapshot fails instead.
+ */
+export const patienceOf =
+  (repository: Repository, isLone: boolean): Patiently =>
+  async (work) => {
+    for (;;) {
+      try {
+        return await work();
+      } catch (error) {
+        if (isLone || !(error instanceof BucketError || error instanceof VolumeError)) throw error;
+      }
+      await sleep(RETRY_MS, undefined, { ref: false });
+      // This rejects once the session has ended.
+      await repository.list('end');
+    }
+  };

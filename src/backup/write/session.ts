@@ -1,0 +1,262 @@
+/** The use of a repository, from opening it until the first failure. */
+
+import { DAY_MS } from '../../core/clock.ts';
+import { assertDefined } from '../../core/ids.ts';
+import { printable } from '../../core/printable.ts';
+import type { ClockGuard } from '../../platform/jobs/clock-guard.ts';
+import { isoTime } from '../../platform/service/operator/shapes.ts';
+import { BackupError, ignoreDamage } from '../errors.ts';
+import { getBackup, updateBackup, withoutPointsBefore, withPoint } from '../record.ts';
+import type { RepositoryPlace } from '../repository/access.ts';
+import { type Archive, isOutline, openOutline, openPoint, readRecords } from '../repository/archive.ts';
+import type { Point } from '../repository/point.ts';
+import type { RepositoryAccess } from '../repository/removals.ts';
+import type { Repository } from '../repository/repository.ts';
+import {
+  firstRetained,
+  listNumbered,
+  pointName,
+  pointNumberOf,
+  readIdentity,
+} from '../repository/repository.ts';
+import { isOfEarlierSeal, openAuthentic, PointWriter } from './point-writer.ts';
+import { type KnownSnapshot, listSnapshots, Pruner } from './prune.ts';
+import type { BackupSource } from './source.ts';
+
+export interface SessionParts extends RepositoryPlace {
+  readonly source: BackupSource;
+  readonly days: () => number;
+  readonly guard: Pick<ClockGuard, 'check'>;
+  /** Returns the hash of the point that this server was restored from, if it was promoted as up to date. */
+  readonly continues: () => string | undefined;
+}
+
+/** A snapshot that lacks content is repeated after this time. */
+const RETRY_SNAPSHOT_MS = 3_600_000;
+
+const examplesOf = ({ lostRows }: Pick<KnownSnapshot, 'lostRows'> = {}): string =>
+  lostRows ? ` (${printable(lostRows.join(', '))})` : '';
+
+/** Returns the id of a repository and its newest point. Writes nothing. */
+export async function readHead(repository: Repository, source: BackupSource) {
+  const { id } = await readIdentity(repository);
+  const name = (await listNumbered(repository, 'points')).at(-1);
+  if (pointNumberOf(name ?? pointName(1)) < (await firstRetained(repository)))
+    throw new BackupError('damaged', 'its points were removed: use a new repository');
+  if (name === undefined) return { id, head: undefined };
+  const head = await openPoint(repository, name);
+  // The key of its MAC is gone. The next point is a snapshot, which takes only its number and its hash.
+  if (isOfEarlierSeal(head.summary, source)) return { id, head };
+  return {
+    id,
+    head: await openAuthentic<Point>(repository, name, source).catch(async (error: unknown) => {
+      if (error instanceof BackupError && error.code === 'damaged' && (await awaitsNewSeal(id, source)))
+        throw new BackupError('behind', `Another server has replaced this one, and has written ${name}`);
+      throw error;
+    }),
+  };
+}
+
+/**
+ * Whether the repository has no point yet from after this server's last rotation. Only then does a point that cannot be
+ * authenticated stop the server, because it may be that of a successor. At other times a forger must not be able to.
+ */
+async function awaitsNewSeal(id: string, { rows, domain }: BackupSource): Promise<boolean> {
+  const { sealGeneration } = domain.inForce;
+  const record = sealGeneration > 1 ? await getBackup(rows, id) : undefined;
+  return record !== undefined && (record.value.seal ?? 1) < sealGeneration;
+}
+
+/** Whether this server once had the state of the point. */
+async function isOwnPast(
+  repository: Repository,
+  head: Archive<Point>,
+  { source, continues }: SessionParts,
+): Promise<boolean> {
+  const { timeline, position, journal } = head.summary;
+  if (timeline !== source.timeline()) return head.hash === continues();
+  if (BigInt(position) > BigInt(await source.store.position())) return false;
+  await source.journal.catchUp();
+  if (journal.size <= source.journal.first) return true;
+  // An old copy of the store may have grown to the same size with other events.
+  const missing = new Set(source.journal.isShared ? await unnumberedOf(repository, head) : []);
+  for await (const { id, index } of source.journal.read(journal.size - 1)) {
+    if (index === journal.size - 1 && journal.lastEvent !== '' && id !== journal.lastEvent) return false;
+    missing.delete(id);
+    if (missing.size === 0) return true;
+  }
+  return false;
+}
+
+async function unnumberedOf(repository: Repository, point: Archive<Point>): Promise<readonly string[]> {
+  const ids: string[] = [];
+  if (!isOutline(point))
+    for await (const [head] of readRecords(repository, point)) if (head[0] === 'outbox') ids.push(head[1]);
+  return ids;
+}
+
+const ADVICE_FOR_FOLDER =
+  'or its data folder is an old copy. Restore the repository into a new folder; to keep this state instead, give it a new repository';
+const ADVICE_FOR_DATABASE =
+  'or its database was put back. Restore the repository into a new database; to keep this state instead, run lockholm backup restore --in-place';
+
+/** Like `readHead`, but rejects with BackupError `behind` if this server must not follow that point. */
+export async function readOwnHead(repository: Repository, parts: SessionParts) {
+  const { source, path } = parts;
+  const { id, head } = await readHead(repository, source);
+  if (head?.summary.isLone)
+    throw new BackupError(
+      'target',
+      'it is a lone snapshot, which pruning would erase: create a repository with lockholm backup init',
+    );
+  if (head === undefined || (await isOwnPast(repository, head, parts))) return { id, head };
+  if (isOfEarlierSeal(head.summary, source) && !(await awaitsNewSeal(id, source)))
+    throw new BackupError('damaged', `${head.name} was written by another server: use a new repository`);
+  throw new BackupError(
+    'behind',
+    `This server is behind its backup repository ${path}, whose point of ${isoTime(head.summary.time)} it never had. ` +
+      `Another server has replaced it, ${source.journal.isShared ? ADVICE_FOR_DATABASE : ADVICE_FOR_FOLDER}`,
+  );
+}
+
+/** Rejects like `readOwnHead`. */
+export async function openSession(
+  parts: SessionParts,
+  access: RepositoryAccess,
+  failed: (error: unknown) => void,
+) {
+  const { source, path, days, guard } = parts;
+  const pruner = new Pruner(access);
+  const { repository } = pruner;
+  const { id, head } = await readOwnHead(repository, parts);
+  await repository.removeUploads();
+  const onDataDisk = await repository.isOnDiskOf(source.data);
+  const provider = parts.bucket && { provider: new URL(parts.bucket.settings.endpoint).host };
+  let snapshots = await listSnapshots(repository, source);
+  let hasLostContent = false;
+  // Until this server's first point, the one that it replaces may still prune the copies which that point needs.
+  let isSuccessor = head !== undefined && head.summary.timeline !== source.timeline();
+  const announce = (point: Point): Promise<void> =>
+    updateBackup(source.rows, id, (known) => {
+      const { seal = 1 } = writer.head?.summary ?? {};
+      const { deleted: _, ...record } = known ?? { id, created: snapshots[0]?.time ?? point.time };
+      return withPoint(
+        {
+          ...record,
+          kind: 'repository',
+          status: 'Complete',
+          path,
+          onDataDisk,
+          days: days(),
+          ...provider,
+          ...(seal > 1 && { seal }),
+        },
+        point,
+      );
+    });
+  const lost = (): void => {
+    hasLostContent = true;
+  };
+  const writer: PointWriter = new PointWriter({
+    source,
+    repository,
+    id,
+    head,
+    isLone: false,
+    announce,
+    failed,
+    lost,
+  });
+  writer.resume();
+
+  /** The points after a missing one cannot be restored until there is a new snapshot. */
+  async function hasGapAfter({ number }: Point): Promise<boolean> {
+    const numbers = (await listNumbered(repository, 'points')).map(pointNumberOf);
+    return numbers.filter((each) => each >= number).some((each, i) => each !== number + i);
+  }
+
+  async function prune(kept: Point): Promise<void> {
+    await writer.checkNotReplaced();
+    await pruner.prune(kept, writer);
+    // The record changes last, so that it never claims less than the repository holds.
+    await updateBackup(source.rows, id, (known) => withoutPointsBefore(assertDefined(known, 'record'), kept));
+  }
+
+  return {
+    id,
+    writer,
+    snapshots: () => snapshots,
+
+    probe: () => repository.probe(),
+
+    /**
+     * Takes a snapshot if one is due, and prunes by retention. With `now`, only a new snapshot is kept. The writer MUST
+     * have written a point.
+     */
+    async maintain(writePoint: (withSnapshot: boolean) => Promise<void>, now: boolean): Promise<void> {
+      await writer.copied();
+      snapshots = await listSnapshots(repository, source);
+      if (snapshots.some(({ lost }) => lost === undefined)) {
+        writer.adopt(snapshots.filter(({ lost }) => lost === undefined));
+        await writer.copied();
+        snapshots = await listSnapshots(repository, source);
+      }
+      const time = source.clock.now();
+      const last = snapshots.at(-1);
+      const interval = last?.lost === 0 && !hasLostContent ? DAY_MS : RETRY_SNAPSHOT_MS;
+      if (isSuccessor) repository.rereadRemovals();
+      const isDue =
+        now ||
+        isSuccessor ||
+        last?.timeline !== source.timeline() ||
+        (await hasGapAfter(last)) ||
+        Math.abs(time - last.time) >= interval;
+      const { obsolete, failed: unread } = await source.captures.take(isDue);
+      if (obsolete.length > 0) {
+        await writePoint(false);
+        await writer.copied();
+      }
+      await source.captures.drop(obsolete);
+      if (isDue) {
+        hasLostContent = false;
+        await writePoint(true);
+        await writer.copied();
+        isSuccessor = false;
+        snapshots = await listSnapshots(repository, source);
+      }
+      const newest = snapshots.at(-1);
+      if (newest?.lost !== 0 || (now && newest.id === last?.id))
+        throw new BackupError(
+          'damaged',
+          `the newest snapshot lacks content that is lost or damaged${examplesOf(newest)}, so nothing is pruned: ` +
+            'lockholm backup verify names all of it; restore or delete it',
+        );
+      if (now && unread.length > 0)
+        throw new BackupError(
+          'damaged',
+          `${unread.join(', ')} could not be read, so nothing is pruned: see the server's log`,
+        );
+      if (now) return prune(newest);
+      if ((await guard.check(time)) !== undefined) return;
+      const first = await firstRetained(repository);
+      const limit = time - days() * DAY_MS;
+      // A snapshot that was taken while the clock was behind must not displace those before it.
+      const recent = snapshots.find((each) => each.time > limit && each.time <= time)?.number ?? Infinity;
+      const kept = snapshots.findLast(
+        (each) => each.lost === 0 && (each.number === first || (each.time <= limit && each.number < recent)),
+      );
+      const record = await getBackup(source.rows, id);
+      if (kept === undefined || kept.number <= (record?.value.firstPoint ?? 1)) return;
+      // The copies in a bucket that an earlier seal wrote cannot be read, and so not be compared.
+      if (kept.unchecked && (await openOutline(repository, pointName(first)).catch(ignoreDamage)))
+        throw new BackupError(
+          'damaged',
+          `${kept.unchecked} objects or parts of an earlier version have no checksum, and were copied again after the ` +
+            'rotation of the seal, so nothing is pruned: run lockholm storage check, then lockholm backup prune --now',
+        );
+      await prune(kept);
+    },
+  };
+}
+
+export type BackupSession = Awaited<ReturnType<typeof openSession>>;

@@ -1,0 +1,128 @@
+/** Starts the comparison of deciding rows with the journal: docs/decisions/fresh-rows.md. */
+
+import { backupTable } from '../backup/record.ts';
+import { DAY_MS } from '../core/clock.ts';
+import { declarationTable } from '../custody/declarations.ts';
+import type { FreshRows } from '../platform/audit/fresh-rows/fresh-rows.ts';
+import { repeat } from '../platform/audit/postgres/leader-work.ts';
+import { accountTable } from '../platform/auth/accounts.ts';
+import { retryConflicts } from '../platform/database/conflict.ts';
+import type { FrontRows, Rows } from '../platform/database/rows-contract.ts';
+import { settingTable } from '../platform/database/table.ts';
+import { actionTable } from '../platform/service/custodians/actions.ts';
+import { rulesTable } from '../platform/service/custodians/rules.ts';
+import type { Domain } from '../seal/domain-keys/domain.ts';
+import { stateBeforeUpdate } from '../seal/domain-keys/errors.ts';
+import type { StartContext, StoreAndJournal } from '../server/front/store-and-journal.ts';
+import { sharedSettingsTable } from '../settings/shared-row.ts';
+import { findHead, requireHistory } from './tree/anchor.ts';
+
+/** The end of a start and an approval read these, so a refusal of their rows would leave no way to accept them. */
+const NEEDED_TO_ACCEPT = [
+  settingTable,
+  sharedSettingsTable,
+  accountTable,
+  declarationTable,
+  backupTable,
+  rulesTable,
+  actionTable,
+];
+
+const COMPARE_TICK_MS = 10_000;
+const SAVE_TICK_MS = 1000;
+
+/** Call it after `domain.start`, which refuses a domain state from before the journal knew the rows. */
+export async function checkRowsAtStart(
+  { log }: StartContext,
+  freshRows: FreshRows,
+  domain: Domain,
+  rows: Rows,
+  isRestored: boolean,
+): Promise<void> {
+  if (freshRows.mode === 'trusting') {
+    // The tree is begun only after this step. If its head is hidden now, the tree refuses the trusted states later.
+    if ((await findHead(rows)) !== undefined) throw stateBeforeUpdate();
+    log.warn(
+      'this is the first start that checks rows against the journal: it trusts the rows that it finds, ' +
+        'so an earlier rollback stays undetected',
+    );
+    await freshRows.log.record('RowsTrusted', {});
+    await retryConflicts(() => freshRows.trust(freshRows.tables));
+    freshRows.log.isIncomplete = false;
+    await retryConflicts(freshRows.log.save);
+    await retryConflicts(() => domain.sealRowLog());
+    freshRows.mode = 'starting';
+  }
+  if (isRestored) await freshRows.trust(freshRows.tables.filter(({ backup }) => backup === 'never'));
+  await requireHistory(freshRows, rows);
+  await freshRows.compare(NEEDED_TO_ACCEPT);
+}
+
+/**
+ * Keeps a node from using a cached row whose change the feed hides: each read of the journal evicts the rows that it
+ * names. If three ticks pass without one, no deciding row is used until the journal has been read. Returns how to stop.
+ */
+export function followJournal(
+  { log, tables }: FreshRows,
+  rows: FrontRows,
+  report: (error: Error) => void,
+  tickMs = COMPARE_TICK_MS,
+): () => Promise<void> {
+  log.onChange = (changes) => rows.invalidate(changes);
+  const overdue = setInterval(() => {
+    for (const { name } of tables) log.markBehind(name);
+    rows.clearCache();
+  }, 3 * tickMs).unref();
+  const stopping = new AbortController();
+  const following = repeat({ tickMs, report }, stopping.signal, async () => {
+    await log.catchUp();
+    overdue.refresh();
+  });
+  return () => {
+    stopping.abort();
+    return following.then(() => clearInterval(overdue));
+  };
+}
+
+/** Compares all rows in the background, now and daily. The leader also stores snapshots. */
+export function watchRows(
+  { log, closing }: StartContext,
+  { freshRows, leader }: StoreAndJournal,
+  rows: Rows,
+): void {
+  const report = (error: Error) => log.warn('rows could not be compared with the journal', { error });
+  const stopping = new AbortController();
+  const { signal } = stopping;
+  let compared = Number.NEGATIVE_INFINITY;
+  const comparing = repeat({ tickMs: COMPARE_TICK_MS, report }, signal, async () => {
+    await freshRows.log.catchUp();
+    // The head may have been hidden during the start, and only the leader signs checkpoints regularly.
+    if (freshRows.mode !== 'held') await requireHistory(freshRows, rows);
+    await freshRows.recheck();
+    if (performance.now() - compared < DAY_MS) return;
+    await freshRows.compare(freshRows.tables, signal);
+    compared = performance.now();
+  });
+  closing.defer(() => {
+    stopping.abort();
+    return comparing;
+  });
+  closing.defer(
+    leader.whileLeading((term) => {
+      const saving = repeat({ tickMs: SAVE_TICK_MS, report: notSaved(log) }, term.signal, async () => {
+        if (freshRows.log.isSaveDue) await freshRows.log.save();
+      });
+      return () => saving;
+    }),
+  );
+}
+
+/** Call it after the last commit. A single server then survives the loss of its journal without an alarm. */
+export async function saveRowStates({ log }: StartContext, { freshRows, postgres }: StoreAndJournal) {
+  await freshRows.log.flush();
+  if (postgres === undefined && freshRows.log.hasUnsavedChanges)
+    await freshRows.log.save().catch(notSaved(log));
+}
+
+const notSaved = (log: StartContext['log']) => (error: unknown) =>
+  log.warn('the states of rows were not stored, so the next start reads more of the journal', { error });

@@ -1,0 +1,25 @@
+/** Keeps a copy of the database away from the original's hosts: docs/formats/hsm-host.md, "The last commit". */
+import type { Commits } from '../hsm-host/last-commit.ts';
+import type { PostgresStore } from '../platform/database/postgres/store.ts';
+import type { Rows } from '../platform/database/rows-contract.ts';
+import { settingTable } from '../platform/database/table.ts';
+import { outsideTerm } from '../platform/jobs/leader.ts';
+
+/** A copy that keeps running prunes the position of the host's commit. A row therefore records that it lacked one. */
+export const commitsForHosts = ({ commits }: Pick<PostgresStore, 'commits'>, rows: Rows): Commits => ({
+  get lastLine() {
+    return commits.lastLine;
+  },
+  async lacks(line, host) {
+    const id = `host-ahead/${host}`;
+    const [lacks, [record]] = await Promise.all([
+      commits.lacks(line),
+      rows.getTogether([[settingTable, id]]),
+    ]);
+    if (lacks === undefined || lacks === (record !== undefined)) return record !== undefined;
+    const change = record ? settingTable.delete(record) : settingTable.insert(id, {});
+    // If this fails, the answer is still right, and the next exchange repeats the change.
+    await outsideTerm(() => rows.commit(change)).catch(() => undefined);
+    return lacks;
+  },
+});

@@ -1,0 +1,132 @@
+/** The operator's calls for the tree and its checkpoints. */
+import { ServiceError } from '../../core/errors.ts';
+import { TlogError } from '../../core/tlog/merkle.ts';
+import { copyEventTo } from '../../operator/custodians/gate.ts';
+import type { PublishedCheckpoint } from '../../platform/audit/log-tree.ts';
+import { tileId, tileTable, treeTable } from '../../platform/audit/tree-rows.ts';
+import { StoreError } from '../../platform/database/contract.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { joinChanges } from '../../platform/database/table.ts';
+import { getRules } from '../../platform/service/custodians/rules.ts';
+import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
+import {
+  count,
+  isoTime,
+  listOf,
+  structure,
+  text,
+  type ValueOf,
+} from '../../platform/service/operator/shapes.ts';
+import { beginNewLog } from '../identity.ts';
+import { readRecord } from '../tree/stored-tree.ts';
+import type { ServerTree } from '../tree/tree.ts';
+
+const PAGE_TILES = 128;
+
+export const checkpointShape = structure(
+  {
+    Origin: text,
+    Size: count,
+    /** Base64. */
+    Root: text,
+    Signed: text,
+    Key: text,
+    /** The signed note, with its cosignatures. */
+    Note: text,
+    /** `Size` and `Cosigned` are of the last checkpoint that the witness cosigned. */
+    Witnesses: listOf(
+      structure({ Key: text, Size: count, Cosigned: text, Problem: text }, ['Cosigned', 'Problem']),
+    ),
+    /** Why the cosignatures say nothing about the log as it is now. */
+    Doubt: text,
+  },
+  ['Doubt'],
+);
+export type CheckpointFacts = ValueOf<typeof checkpointShape>;
+
+export const describeCheckpoint = (checkpoint: PublishedCheckpoint, doubt?: string): CheckpointFacts => ({
+  Origin: checkpoint.origin,
+  Size: checkpoint.size,
+  Root: checkpoint.root.toString('base64'),
+  Signed: isoTime(checkpoint.time),
+  Key: checkpoint.key,
+  Note: checkpoint.note,
+  Witnesses: checkpoint.witnesses.map(({ key, size, time, problem }) => ({
+    Key: key,
+    Size: size,
+    ...(size > 0 && { Cosigned: isoTime(time) }),
+    ...(problem !== undefined && { Problem: problem }),
+  })),
+  ...(doubt !== undefined && { Doubt: doubt }),
+});
+
+export const treeOperations = (tree: ServerTree, rows: Rows): readonly OperatorOperation[] => [
+  operatorOperation({
+    name: 'CreateCheckpoint',
+    input: structure({}),
+    output: checkpointShape,
+    readOnly: true,
+    approval: 'none',
+    audit: [],
+    run: () =>
+      tree.publish(0).then(describeCheckpoint, (error: unknown) => {
+        if (!(error instanceof TlogError || error instanceof StoreError)) throw error;
+        const message = `No checkpoint was signed: ${error.message}. See docs/operate/verify-log.md.`;
+        throw new ServiceError('CheckpointFailedException', message);
+      }),
+  }),
+  // These two return rows as they are, because `lockholm audit verify` does not rely on the server's checks.
+  operatorOperation({
+    name: 'ReadTree',
+    input: structure({}),
+    output: structure({ Record: text, Rules: text }, ['Rules']),
+    readOnly: true,
+    approval: 'none',
+    audit: [],
+    async run() {
+      // The log must be verifiable while the row of the rules is refused.
+      const current = await getRules(rows).catch(() => undefined);
+      return {
+        Record: JSON.stringify((await readRecord(rows))?.value ?? null),
+        ...(current && { Rules: JSON.stringify(current.rules) }),
+      };
+    },
+  }),
+  operatorOperation({
+    name: 'ReadTiles',
+    input: structure({ Prefix: { type: 'string', max: 64 }, Level: count, Index: count }),
+    output: structure({ Tiles: { type: 'map', key: text, value: text } }),
+    readOnly: true,
+    approval: 'none',
+    audit: ['Level', 'Index'],
+    async run({ Prefix, Level, Index }) {
+      const ids = Array.from({ length: PAGE_TILES }, (_, i) => tileId(Prefix, Level, Index + i));
+      const tiles = await rows.getTogether(ids.map((id) => [tileTable, id] as const));
+      return { Tiles: Object.fromEntries(tiles.map(({ id, value }) => [id, value.hashes])) };
+    },
+  }),
+  operatorOperation({
+    name: 'BeginNewLog',
+    input: structure({}),
+    output: structure({}),
+    readOnly: false,
+    approval: {
+      action: 'restore',
+      isUnwitnessed: true,
+      describe: () => ({
+        effects: [
+          'End the log, and begin a new one from the journal as it is now. Entries that were removed or changed stay so.',
+        ],
+        accounts: 'all',
+      }),
+    },
+    audit: [],
+    async run(_, call) {
+      const stored = await readRecord(rows);
+      const abandon = stored ? treeTable.update(stored, { ...stored.value, isAbandoned: true }) : {};
+      await copyEventTo('all', call, rows);
+      await call.commit(joinChanges(await beginNewLog(rows, call.time), abandon));
+      return {};
+    },
+  }),
+];

@@ -1,0 +1,48 @@
+/** Makes the indexes agree with their tables again, after rows were accepted: docs/operate/refused-rows.md. */
+import { isDeepStrictEqual } from 'node:util';
+import { allTables } from '../operator/tables.ts';
+import { ignoreConflict } from '../platform/database/conflict.ts';
+import type { Rows, RowsChange } from '../platform/database/rows-contract.ts';
+import { scanAll } from '../platform/database/scan-all.ts';
+import { type Index, joinChanges } from '../platform/database/table.ts';
+import type { JobHandler } from '../platform/jobs/job-runner.ts';
+
+export const INDEX_JOB = 'rebuild-indexes';
+
+export const indexes = allTables.filter((table): table is Index<object> => 'sources' in table);
+
+/** The job fails, and is retried, while a row that it reads is refused. */
+export const indexJob = (rows: Rows): JobHandler => ({
+  destructive: false,
+  isSerial: true,
+  async run(_, { signal }) {
+    // Calls change rows during the scans, so each repaired entry is compared again.
+    for (const index of indexes)
+      for (let repairs = await findRepairs(rows, index); repairs.size > 0; ) {
+        signal.throwIfAborted();
+        for (const change of repairs.values()) await rows.commit(change).catch(ignoreConflict);
+        repairs = new Map([...(await findRepairs(rows, index))].filter(([id]) => repairs.has(id)));
+      }
+  },
+});
+
+/** Returns the next change for each wrong entry, by id. The index is read first, so that a new entry is never removed. */
+export async function findRepairs(rows: Rows, index: Index<object>): Promise<Map<string, RowsChange>> {
+  const { sources, vacant } = index;
+  const found = new Map(
+    await Array.fromAsync(scanAll(rows, index, ''), (entry) => [entry.id, entry] as const),
+  );
+  const inUse = [...found.values()].filter(({ value }) => !isDeepStrictEqual(value, vacant));
+  const repairs = new Map(
+    inUse.map((entry) => [entry.id, vacant ? index.update(entry, vacant) : index.delete(entry)]),
+  );
+  for (const { table, entries } of sources)
+    for await (const owner of scanAll(rows, table, ''))
+      for (const [id, value] of entries(owner)) {
+        const entry = found.get(id);
+        if (isDeepStrictEqual(entry?.value, value)) repairs.delete(id);
+        else if (isDeepStrictEqual(entry?.value ?? vacant, vacant))
+          repairs.set(id, joinChanges(table.expect(owner), index.upsert(id, entry, value)));
+      }
+  return repairs;
+}

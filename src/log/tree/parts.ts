@@ -1,0 +1,28 @@
+import type { Engine } from '../../engine/protocol/messages.ts';
+import type { ServerJournal } from '../../platform/audit/contract.ts';
+import type { Witness } from '../../platform/audit/log-tree.ts';
+import type { CheckViews } from '../../platform/audit/views/sources.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import type { EventParts } from '../../platform/service/server-event.ts';
+import type { Leaves } from './leaves.ts';
+
+export interface TreeParts extends EventParts {
+  readonly journal: ServerJournal;
+  readonly leaves: Leaves;
+  readonly rows: Rows;
+  /** The same rows with next to no cache. Tiles would fill it, and are seldom read twice. */
+  readonly treeRows: Rows;
+  readonly engine: Engine;
+  readonly data: string;
+  /** Returns the witnesses of the settings. */
+  readonly witnesses: () => readonly Witness[];
+  /** Returns the proof of the current states of rows, given the one in the head. See `FreshRows.anchor`. */
+  readonly anchorRows: (kept: string | undefined) => Promise<string | undefined>;
+  /** Compares the entries behind the views with the tree. Only a journal in files needs that. */
+  readonly checkViews?: CheckViews | undefined;
+  readonly report: (error: Error) => void;
+  /** Milliseconds between checkpoints; default 60,000. */
+  readonly intervalMs?: number;
+  /** Milliseconds that a witness has to answer; default 5,000. */
+  readonly witnessWaitMs?: number;
+}

@@ -1,0 +1,28 @@
+import { ensureIdentity, type Identity } from '../../../log/identity.ts';
+import { type ApprovedAction, listActions } from '../../../platform/service/custodians/actions.ts';
+import type { RulesRecord } from '../../../platform/service/custodians/rules.ts';
+import { type OperatorOperation, operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { structure, text } from '../../../platform/service/operator/shapes.ts';
+import { type GateParts, loadRules } from '../gate.ts';
+
+export type Custodians = Identity & RulesRecord & { readonly actions: readonly ApprovedAction[] };
+
+/** Returns `Custodians` in JSON, because signed statements must keep their form. Without custodians it is `null`. */
+export const describeCustodians = (parts: GateParts): OperatorOperation =>
+  operatorOperation({
+    name: 'DescribeCustodians',
+    input: structure({}),
+    output: structure({ Custodians: text }),
+    readOnly: true,
+    approval: 'none',
+    audit: [],
+    async run() {
+      const stored = await loadRules(parts);
+      const found: Custodians | undefined = stored && {
+        ...(await ensureIdentity(parts.rows)),
+        ...stored.value,
+        actions: await listActions(parts.rows),
+      };
+      return { Custodians: JSON.stringify(found ?? null) };
+    },
+  });

@@ -1,0 +1,137 @@
+/** Supplies the custody report with facts about this server's machine and backups. */
+
+import { readFile, stat } from 'node:fs/promises';
+import { hostname } from 'node:os';
+import { join } from 'node:path';
+import { type BackupRecord, listBackups } from '../../backup/record.ts';
+import { isLoopback } from '../../core/loopback.ts';
+import { processUser } from '../../core/process-user.ts';
+import type { KnownBackup, Machine } from '../../custody/collect/sources.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import {
+  hasKeyInClear,
+  hasKeyInClearIn,
+  openingSlots,
+  otherSeals,
+  type SealState,
+} from '../../seal/state.ts';
+import { hsmBackupTable } from '../../services/cloudhsm/index.ts';
+import type { ServerFacts } from '../parts.ts';
+
+/** Describes the server's machine, including where the seal and the credentials file are now. */
+export async function machineOf(
+  { data, seal, endpoint }: Pick<ServerFacts, 'data' | 'seal' | 'endpoint'>,
+  listenHost: string,
+): Promise<Machine> {
+  const [state, accessKeysInFolder] = await Promise.all([
+    seal({ call: 'describe' }),
+    accessKeysIn(join(data, 'credentials')),
+  ]);
+  return {
+    host: hostname(),
+    user: processUser(),
+    endpoint: endpoint(),
+    listensBeyondHost: !isLoopback(listenHost),
+    seal: await weakestSlot(state, data),
+    accessKeysInFolder,
+  };
+}
+
+/** A program or a PIN may be anywhere, so its slot counts as a file slot unless it is declared off the disk. */
+async function weakestSlot(state: SealState, data: string): Promise<Machine['seal']> {
+  const { Path: path, Slots, RemovedSlots, Rotated } = state;
+  const disks = await Promise.all([path, ...otherSeals(state).map(({ Path }) => Path)].map(diskOf));
+  const sealDisk = disks.find((disk) => disk !== undefined);
+  // If the seal was removed after the start, its disk is unknown, so assume that it is the data disk.
+  const isOnDataDisk = sealDisk === undefined || disks.includes(await diskOf(data));
+  const programs = openingSlots(state).filter(({ Kind }) => Kind === 'command' || Kind === 'pkcs11');
+  const isInClear = hasKeyInClear(state);
+  const needsQuorum = !isInClear && programs.length === 0;
+  const steps = leftoverSteps(state);
+  const holders = [...Slots, ...RemovedSlots].filter(({ Kind }) => Kind !== 'file').map(({ Id }) => Id);
+  return {
+    path,
+    isThere: sealDisk !== undefined && !needsQuorum,
+    inDataFolder: hasKeyInClearIn(data, state),
+    onDataDisk: isOnDataDisk && (isInClear || programs.some(({ OffDisk }) => !OffDisk)),
+    ...(steps.length > 0 && { leftoverSteps: steps }),
+    ...(needsQuorum && { needsQuorum }),
+    ...(holders.length > 0 && { heldSlots: [...new Set(holders)] }),
+    ...(programs.some(({ OffDisk }) => OffDisk) && { isDeclaredOffDisk: true }),
+    ...(Rotated !== undefined && { rotated: Date.parse(Rotated) }),
+  };
+}
+
+/** Returns the steps that remove what a copy of the disk opens, if that is none of the present slots. */
+function leftoverSteps(state: SealState): readonly string[] {
+  const isOnDisk = ({ Kind, OffDisk }: { Kind: string; OffDisk: boolean }) => Kind !== 'quorum' && !OffDisk;
+  if (state.Slots.some(isOnDisk) || !openingSlots(state).some(isOnDisk)) return [];
+  return [
+    ...(openingSlots({ ...state, Retired: [] }).some(isOnDisk) ? ['lockholm seal rotate --yes'] : []),
+    'Move the earlier seals, which lockholm seal show lists, off the machine.',
+  ];
+}
+
+/** Returns the device number of a path, or undefined if the path cannot be accessed. */
+const diskOf = (path: string): Promise<number | undefined> =>
+  stat(path).then(
+    ({ dev }) => dev,
+    () => undefined,
+  );
+
+/** Returns the access key ids of all profiles in a credentials file. */
+async function accessKeysIn(path: string): Promise<readonly string[]> {
+  const text = await readFile(path, 'utf8').catch(() => '');
+  return [...text.matchAll(/^[\t \ufeff]*aws_access_key_id\s*=\s*(\w+)/gm)].map(([, id = '']) => id);
+}
+
+/** Returns every backup that holds or held anything, including deleted ones, with its current location. */
+export async function knownBackups(rows: Rows, data: string): Promise<readonly KnownBackup[]> {
+  const [dataDisk, all] = await Promise.all([diskOf(data), listBackups(rows)]);
+  return Promise.all(
+    all.flatMap(({ value }) => (value.holds === undefined ? [] : [toKnownBackup(value, dataDisk)])),
+  );
+}
+
+/** Returns the ids of the HSM backups that are contained in an existing server backup. */
+export async function copiedHsmBackups(rows: Rows): Promise<ReadonlySet<string>> {
+  const existing = (await listBackups(rows))
+    .map(({ value }) => value)
+    .filter(({ holds, deleted, provider }) => holds && (!deleted || provider !== undefined));
+  const copied = new Set<string>();
+  for await (const {
+    value: { id, created, deletion = Infinity, elsewhere },
+  } of scanAll(rows, hsmBackupTable, '')) {
+    const overlaps = (backup: BackupRecord) =>
+      elsewhere === undefined && created <= (backup.completed ?? Infinity) && deletion >= backup.created;
+    if (existing.some((backup) => backup.holds?.hsmBackups?.includes(id) ?? overlaps(backup))) copied.add(id);
+  }
+  return copied;
+}
+
+async function toKnownBackup(record: BackupRecord, dataDisk: number | undefined): Promise<KnownBackup> {
+  const { id, path, created, completed, holds, deleted } = record;
+  // A repository may be on a mount that hangs, so its place comes from the record.
+  const recordedDisk = record.onDataDisk === false ? -1 : dataDisk;
+  const disk = record.kind === 'repository' && deleted === undefined ? recordedDisk : await diskOf(path);
+  return {
+    id,
+    path,
+    created,
+    completed,
+    domainKeys: holds?.domainKeys ?? [],
+    ...(record.kind && { kind: record.kind }),
+    ...(record.days !== undefined && { days: record.days }),
+    ...(holds?.hsmImages && { hsmImages: holds.hsmImages }),
+    deleted: deleted && { time: deleted.time, how: deleted.how, entry: deleted.eventId },
+    where:
+      record.provider !== undefined
+        ? 'bucket'
+        : disk === undefined
+          ? 'moved'
+          : disk === dataDisk
+            ? 'data disk'
+            : 'other disk',
+  };
+}

@@ -1,0 +1,58 @@
+/** Legal orders: their operations and jobs (docs/operate/legal-orders.md). */
+
+import { messageOf } from '../core/errors.ts';
+import { joinChanges } from '../platform/database/table.ts';
+import type { JobHandler } from '../platform/jobs/job-runner.ts';
+import { giveNotice } from './notice.ts';
+import { delayOrderNotice } from './operations/delay-order-notice.ts';
+import { describeOrder, listOrderItems, listOrders } from './operations/describe-orders.ts';
+import { discardOrderArchive } from './operations/discard-order-archive.ts';
+import { openOrder } from './operations/open-order.ts';
+import { produceOrder } from './operations/produce-order.ts';
+import { readOrderArchive } from './operations/read-order-archive.ts';
+import { rejectOrder } from './operations/reject-order.ts';
+import type { OrderParts } from './parts.ts';
+import { itemTable, type OrderJob, orderTable } from './records.ts';
+
+export const orderOperations = (parts: OrderParts) =>
+  [
+    openOrder,
+    rejectOrder,
+    produceOrder,
+    delayOrderNotice,
+    describeOrder,
+    listOrders,
+    listOrderItems,
+    readOrderArchive,
+    discardOrderArchive,
+  ].map((operation) => operation(parts));
+
+export const orderJobs = (parts: OrderParts): Record<OrderJob, JobHandler> => ({
+  // A notice cannot be taken back, so it waits while the clock is in doubt.
+  'notice-order': { destructive: true, run: ({ id }, { now, signal }) => giveNotice(parts, id, now, signal) },
+  'clear-order': { destructive: false, run: ({ id }) => clearList(parts, id) },
+  'produce-order': {
+    destructive: false,
+    isSerial: true,
+    async run({ id }, { signal }) {
+      try {
+        await (await import('./produce.ts')).produceArchive(parts, id, signal);
+        parts.progress.delete(id);
+      } catch (error) {
+        parts.progress.set(id, { bytes: 0, failure: messageOf(error) });
+        throw error;
+      }
+    },
+  },
+});
+
+/** Deletes the list of an order that failed to open, or was rejected before approval. */
+async function clearList({ rows }: OrderParts, id: string): Promise<void> {
+  const order = (await rows.get(orderTable, id))?.value;
+  if (order?.state === 'open' || order?.approved !== undefined) return;
+  for (;;) {
+    const page = await rows.scan(itemTable, `${id}/`, { limit: 200 });
+    if (page.length === 0) return;
+    await rows.commit(joinChanges(page.map(itemTable.delete)));
+  }
+}

@@ -1,0 +1,19 @@
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { structure } from '../../platform/service/operator/shapes.ts';
+import { orderId, requireProduced } from '../checks.ts';
+import type { OrderParts } from '../parts.ts';
+
+/** Deletes the server's copy of an archive. The records of the order remain. */
+export const discardOrderArchive = (parts: OrderParts) =>
+  operatorOperation({
+    name: 'DiscardOrderArchive',
+    input: structure({ OrderId: orderId }),
+    output: structure({}),
+    readOnly: false,
+    approval: 'none',
+    audit: ['OrderId'],
+    async run({ OrderId }) {
+      await parts.archives.remove(await requireProduced(parts.rows, OrderId));
+      return {};
+    },
+  });

@@ -1,0 +1,24 @@
+/** The parts of the server that legal orders use. */
+
+import type { Rows } from '../platform/database/rows-contract.ts';
+import type { RunningService } from '../platform/service/host.ts';
+import type { EventParts } from '../platform/service/server-event.ts';
+import type { OrderKeys } from '../services/kms/index.ts';
+import type { ArchiveStore } from './archive-store.ts';
+
+interface Progress {
+  readonly bytes: number;
+  readonly failure?: string;
+}
+
+export interface OrderParts extends EventParts {
+  readonly rows: Rows;
+  readonly archives: ArchiveStore;
+  readonly services: readonly RunningService[];
+  readonly keys: OrderKeys;
+  /** The state of this process's productions, by order. */
+  readonly progress: Map<string, Progress>;
+  /** Returns the state of a production, on whichever node it runs. It is only displayed, and may be seconds old. */
+  progressOf(order: string): Progress | undefined;
+  wakeJobs(): void;
+}

@@ -1,0 +1,63 @@
+/** The rows that keep the tree: docs/formats/log-tree.md, "Rows". */
+import type { TreeHead } from '../../core/tlog/merkle.ts';
+import { defineTable } from '../database/table.ts';
+import type { WitnessState } from './log-tree.ts';
+
+export interface SignedCheckpoint {
+  readonly note: string;
+  readonly key: string;
+  readonly time: number;
+  readonly witnesses: readonly WitnessState[];
+}
+
+export interface TreeRecord {
+  readonly origin: string;
+  /** The prefix of the ids of its tiles and chains. It changes when the tree is rebuilt. */
+  readonly prefix: string;
+  /** The number of blank leaves. */
+  readonly first: number;
+  readonly size: number;
+  /** Base64. */
+  readonly root: string;
+  /** Digests cover the entries before this index. */
+  readonly digested: number;
+  /** The hash of each row of chains, so that an older one cannot be put back. */
+  readonly chains: Readonly<Record<string, string>>;
+  readonly earlier: readonly string[];
+  /** It may be for a smaller size. */
+  readonly checkpoint?: SignedCheckpoint;
+  /** The proof of an anchor of the fresh rows, and the ids of the last `RowsAnchored` entries. */
+  readonly rows?: { readonly proof: string; readonly marks: readonly string[] };
+  /** Set if the next log must not continue this tree. */
+  readonly isAbandoned?: true;
+}
+
+/** For each account, `to` and the leaf hash of its last digest. */
+export type DigestChains = Readonly<Record<string, readonly [to: number, leaf: string]>>;
+
+const common = {
+  sinceSchema: 8,
+  secret: 'none',
+  backup: 'async',
+  isDeciding: false,
+  onReset: 'keep',
+  token: 'none',
+  files: 'none',
+} as const;
+
+export const treeTable = defineTable<TreeRecord>({ name: 'log-tree', ...common });
+export const chainsTable = treeTable.as<DigestChains>();
+export const tileTable = defineTable<{ readonly hashes: string }>({ name: 'log-tile', ...common });
+
+export const TREE_ROW = 'head';
+export const tileId = (prefix: string, level: number, index: number): string =>
+  `${prefix}/${level}/${String(index).padStart(12, '0')}`;
+
+export const headOf = ({ size, root }: Pick<TreeRecord, 'size' | 'root'>): TreeHead => ({
+  size,
+  root: Buffer.from(root, 'base64'),
+});
+
+/** Returns the first entry that the next extension reads. It begins with a leaf that the tree has, to compare it. */
+export const firstNeeded = ({ first, size, digested }: TreeRecord): number =>
+  Math.max(first, Math.min(digested, size - 1));

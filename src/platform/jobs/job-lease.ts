@@ -1,0 +1,103 @@
+/**
+ * The lease of one runner on one job. It writes the job's row one change at a time. On a version conflict, another
+ * runner has taken the job: the lease is lost, and `signal` aborts the handler.
+ */
+
+import { canonicalJson } from '../../core/canonical-json.ts';
+import type { Clock } from '../../core/clock.ts';
+import type { Json } from '../../core/json.ts';
+import { TaskQueue } from '../../core/task-queue.ts';
+import { isConflict } from '../database/conflict.ts';
+import type { Rows, RowsChange, Stored } from '../database/rows-contract.ts';
+import { joinChanges } from '../database/table.ts';
+import { type JobRecord, jobTable, putJob } from './job-record.ts';
+
+export interface LeaseOptions {
+  readonly rows: Rows;
+  readonly clock: Clock;
+  readonly owner: string;
+  readonly leaseMs: number;
+}
+
+/** Constructing a lease writes nothing. `hold` acquires it, and must be called again within `leaseMs`. */
+export class JobLease {
+  readonly #options: LeaseOptions;
+  readonly #abort = new AbortController();
+  #stored: Stored<JobRecord>;
+  readonly #commits = new TaskQueue();
+
+  constructor(stored: Stored<JobRecord>, options: LeaseOptions) {
+    this.#options = options;
+    this.#stored = stored;
+  }
+
+  /** Aborts when the lease is lost or the runner stops. */
+  get signal(): AbortSignal {
+    return this.#abort.signal;
+  }
+
+  get record(): JobRecord {
+    return this.#stored.value;
+  }
+
+  stop(reason: string): void {
+    this.#abort.abort(new Error(reason));
+  }
+
+  /** Takes or renews the lease. */
+  hold(): Promise<void> {
+    return this.#write((record) => this.#held(record));
+  }
+
+  /** Stores the cursor from which the next run continues. */
+  progress(cursor: Json): Promise<void> {
+    return this.#write((record) => ({ ...this.#held(record), cursor }));
+  }
+
+  /** Ends the lease and leaves the job unfinished. */
+  release(): Promise<void> {
+    return this.#write((record) => ({ ...record, lease: null }));
+  }
+
+  done(): Promise<void> {
+    return this.#commit(() => jobTable.delete(this.#stored));
+  }
+
+  /** Records that the run failed, and schedules the next one at `at`. */
+  retry(at: number): Promise<void> {
+    return this.#commit(() =>
+      joinChanges(
+        putJob(at, { ...this.record, failures: this.record.failures + 1, lease: null }),
+        jobTable.delete(this.#stored),
+      ),
+    );
+  }
+
+  #held(record: JobRecord): JobRecord {
+    const { owner, clock, leaseMs } = this.#options;
+    return { ...record, lease: { owner, until: clock.now() + leaseMs } };
+  }
+
+  #write(change: (record: JobRecord) => JobRecord): Promise<void> {
+    return this.#commits.run(async () => {
+      const value = change(this.record);
+      await this.#commitNow(jobTable.update(this.#stored, value));
+      const written = await this.#options.rows.get(jobTable, this.#stored.id);
+      // If another runner has replaced the row already, keep the old one, so that the next commit conflicts.
+      if (written && canonicalJson(written.value) === canonicalJson(value)) this.#stored = written;
+    });
+  }
+
+  #commit(change: () => RowsChange): Promise<void> {
+    return this.#commits.run(() => this.#commitNow(change()));
+  }
+
+  async #commitNow(change: RowsChange): Promise<void> {
+    try {
+      await this.#options.rows.commit(change);
+    } catch (error) {
+      if (isConflict(error)) this.stop('another runner took the job');
+      throw error;
+    }
+  }
+}

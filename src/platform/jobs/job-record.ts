@@ -1,0 +1,72 @@
+/**
+ * Durable jobs and timers are rows of table `job`. Their ids sort by kind and due time, so that due jobs come first in
+ * a scan: `<kind>/<due, 15 digits>/<id>/<UUID>`. The UUID lets the same timer be set more than once.
+ */
+
+import { randomUUID } from 'node:crypto';
+import type { Json, JsonObject } from '../../core/json.ts';
+import type { RowsChange } from '../database/rows-contract.ts';
+import { defineTable } from '../database/table.ts';
+
+export interface JobRequest {
+  /** Identifies the job's subject. The same id may be scheduled many times. */
+  readonly id: string;
+  /** Lower-case letters, digits and hyphens. */
+  readonly kind: string;
+  /** Milliseconds since the epoch. */
+  readonly due: number;
+  readonly payload: JsonObject;
+}
+
+export interface JobRecord extends JobRequest {
+  /** The handler's progress, from which the next run continues; null at first. */
+  readonly cursor: Json;
+  /** The number of failed runs. */
+  readonly failures: number;
+  readonly lease: { readonly owner: string; readonly until: number } | null;
+}
+
+/** Durable background jobs and timers. */
+export const jobTable = defineTable<JobRecord>({
+  name: 'job',
+  sinceSchema: 1,
+  secret: 'none',
+  // A job can be all that a call commits, as for a rotation of the domain key.
+  backup: 'sync',
+  isDeciding: false,
+  onReset: 'keep',
+  token: 'none',
+  files: 'none',
+});
+
+const KIND = /^[a-z][a-z0-9-]{0,62}$/;
+const DUE_DIGITS = 15;
+
+/**
+ * Returns the rows that schedule a job, for the caller's commit. The job runs at `due` or soon after, at least once.
+ */
+export function schedule({ id, kind, due, payload }: JobRequest): RowsChange {
+  return putJob(due, { id, kind, due, payload, cursor: null, failures: 0, lease: null });
+}
+
+/** Returns the change that inserts a job due at `at`. Throws RangeError for an invalid kind or time. */
+export function putJob(at: number, value: JobRecord): RowsChange {
+  if (!KIND.test(value.kind))
+    throw new RangeError('a job kind must be lower-case letters, digits and hyphens');
+  return jobTable.insert(`${kindPrefix(value.kind)}${sortable(at)}/${value.id}/${randomUUID()}`, value);
+}
+
+/** Returns the prefix for scanning the jobs of one kind, earliest first. */
+export const kindPrefix = (kind: string): string => `${kind}/`;
+
+/** Extracts the due time from a row id, in milliseconds since the epoch. */
+export const dueTimeOf = (rowId: string): number => {
+  const start = rowId.indexOf('/') + 1;
+  return Number(rowId.slice(start, start + DUE_DIGITS));
+};
+
+function sortable(due: number): string {
+  if (!Number.isSafeInteger(due) || due < 0 || due >= 10 ** DUE_DIGITS)
+    throw new RangeError('a due time must be milliseconds since the epoch');
+  return String(due).padStart(DUE_DIGITS, '0');
+}

@@ -1,0 +1,71 @@
+/** Journal entries of Lockholm's own acts, such as timers, and their commit together with the rows that changed. */
+import { randomUUID } from 'node:crypto';
+import type { Caller } from '../../core/call.ts';
+import type { Clock } from '../../core/clock.ts';
+import type { Region } from '../../core/ids.ts';
+import type { JsonObject } from '../../core/json.ts';
+import { OPERATOR_EVENTS } from '../../operator/service.ts';
+import type { EncodedEvent, EventFacts, Journal } from '../audit/contract.ts';
+import { OPERATOR_ACCOUNT } from './operator/operation.ts';
+
+export interface EventParts {
+  readonly journal: Journal;
+  readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
+  /** Called with the id of each event that was committed with rows, once it is in the journal. */
+  readonly journalled: (eventId: string) => void;
+  readonly clock: Clock;
+  /** The Region that such entries have. */
+  readonly region: Region;
+}
+
+const ITSELF = 'Lockholm';
+const caller: Caller = Object.freeze({
+  type: 'AWSService',
+  account: OPERATOR_ACCOUNT,
+  arn: OPERATOR_EVENTS,
+  principalId: OPERATOR_EVENTS,
+  invokedBy: ITSELF,
+});
+
+/** Encodes an event whose caller is Lockholm itself. `facts` MUST NOT contain plaintext, keys or tokens. */
+export function encodeServerEvent(
+  { encodeEvent, clock, region }: EventParts,
+  name: string,
+  facts: JsonObject,
+  resources: readonly string[] = [],
+  account = OPERATOR_ACCOUNT,
+): EncodedEvent {
+  const id = randomUUID();
+  return encodeEvent({
+    id,
+    requestId: id,
+    time: clock.now(),
+    type: 'LockholmEvent',
+    source: OPERATOR_EVENTS,
+    name,
+    account,
+    region,
+    readOnly: false,
+    caller,
+    sourceIp: ITSELF,
+    userAgent: ITSELF,
+    resources,
+    uses: [],
+    requestParameters: null,
+    responseElements: null,
+    additionalEventData: facts,
+  });
+}
+
+/**
+ * Calls `commit`, which must write the rows and the event in one transaction, then appends the event to the journal.
+ */
+export async function commitWithEvent(
+  { journal, journalled }: EventParts,
+  event: EncodedEvent,
+  commit: (event: EncodedEvent) => Promise<unknown>,
+): Promise<void> {
+  await commit(event);
+  await journal.append(event);
+  for (const { id } of [event, ...(event.copies ?? [])]) journalled(id);
+}

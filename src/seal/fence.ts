@@ -1,0 +1,33 @@
+/**
+ * Keeps a node with the keys of an earlier seal from writing. `seal rotate` requires that all other nodes are stopped, but
+ * one may only be frozen, or may start at that moment. Its rows would get MACs that no other node accepts.
+ */
+
+import { ignoreConflict, isConflict } from '../platform/database/conflict.ts';
+import { type RowState, type Store, StoreError } from '../platform/database/contract.ts';
+import { endedSealTable } from '../platform/database/nodes.ts';
+import type { Rows } from '../platform/database/rows-contract.ts';
+import { withCommit } from '../platform/database/with-commit.ts';
+
+/** Returns the condition that a generation has not ended. */
+export const endedSeal = (generation: number | undefined): RowState | undefined =>
+  generation === undefined ? undefined : { table: endedSealTable.name, id: String(generation), version: 0 };
+
+/** Returns a store that refuses commits once a generation has ended. `generation` returns undefined to allow all. */
+export function fenceSeal(store: Store, generation: () => number | undefined): Store {
+  return withCommit(store, async (change) => {
+    const ended = endedSeal(generation());
+    if (ended === undefined) return store.commit(change);
+    try {
+      return await store.commit({ ...change, expect: [...(change.expect ?? []), ended] });
+    } catch (error) {
+      if (isConflict(error) && (await store.get(ended.table, ended.id)) !== undefined)
+        throw new StoreError('unavailable', 'the seal was rotated: restart this node with the new seal');
+      throw error;
+    }
+  });
+}
+
+/** MUST precede the replacement of a generation's keys. */
+export const endGeneration = (rows: Rows, generation: number): Promise<void> =>
+  rows.commit(endedSealTable.insert(String(generation), {})).catch(ignoreConflict);

@@ -1,0 +1,28 @@
+/** Opens the seal for a command that reads a backup in a bucket, where no server is running. */
+import { dirname } from 'node:path';
+import { assertDefined } from '../../core/ids.ts';
+import { SealError } from '../../engine/seal/file.ts';
+import type { Settings } from '../../settings/settings.ts';
+import { type BackupKey, type SealState, slotInWords } from '../state.ts';
+import { ServerSeal } from './server-seal.ts';
+
+/** Tries the file slot, the programs, and then the decrypted shares that `findShares` returns. Rejects with SealError. */
+export async function openBackupKey(
+  settings: Settings,
+  findShares: (state: SealState) => Promise<readonly string[]>,
+): Promise<BackupKey> {
+  // There is no data folder yet, so a refused PIN is recorded beside the seal.
+  const seal = new ServerSeal(settings.seal, () => ({ ...settings, data: dirname(settings.seal) }));
+  if (!seal.isOpen) await seal.tryPrograms();
+  for (const share of seal.isOpen ? [] : await findShares(seal.describe()))
+    if (!seal.isOpen) await seal.call({ call: 'share', share });
+  if (seal.isOpen) return assertDefined((await seal.call({ call: 'backup-key' })).BackupKey, 'backup key');
+  const slots = seal.describe().Slots.map((slot) => {
+    const problem = slot.Kind === 'quorum' ? 'name the file of each with --share' : slot.Problem;
+    return `\n  ${slotInWords(slot)}: ${problem}`;
+  });
+  throw new SealError(
+    'refused',
+    `A backup in a bucket is encrypted, and no slot opened ${settings.seal}:${slots.join('')}`,
+  );
+}

@@ -1,0 +1,14 @@
+import { encodeDocument } from '../../engine/seal/document.ts';
+import { createSealFile } from '../../engine/seal/file.ts';
+import { requireSealFolder } from '../../server/preflight.ts';
+import type { Settings } from '../../settings/settings.ts';
+import { firstSeal } from './changes.ts';
+
+/** Creates a seal, and never overwrites one. If the settings name a program, the root key is never written in clear. */
+export async function createSeal(settings: Settings): Promise<void> {
+  const { seal: path, sealCommand, sealPkcs11 } = settings;
+  requireSealFolder(path);
+  if (sealCommand === null && sealPkcs11 === null) return createSealFile(path);
+  const { seal } = await firstSeal(sealPkcs11 === null ? 'command' : 'pkcs11', settings);
+  createSealFile(path, encodeDocument(seal));
+}

@@ -1,0 +1,73 @@
+/** A sealed server: it is alive but not ready, says what it waits for, and takes the shares of custodians. */
+import { once } from 'node:events';
+import type { IncomingMessage } from 'node:http';
+import { setTimeout as delay } from 'node:timers/promises';
+import { messageOf } from '../core/errors.ts';
+import { problemRows } from '../operator/monitoring/problems.ts';
+import { placeOperatorSocket } from '../operator/socket.ts';
+import { waitingFor } from '../seal/state.ts';
+import type { ServerSeal } from '../seal/supervisor/server-seal.ts';
+import type { Settings } from '../settings/settings.ts';
+import { createLog } from '../wire/process-log.ts';
+import { answerProbes, httpServer, type Reply } from './probes.ts';
+
+const FIRST_RETRY_MS = 1000;
+const LAST_RETRY_MS = 60_000;
+const MAX_BODY = 4096;
+const log = createLog('supervisor');
+
+/** Resolves when the seal is open, or when `stop` aborts. Rejects with ListenError. */
+export async function waitUntilOpen(
+  seal: ServerSeal,
+  { data, adminListen }: Pick<Settings, 'data' | 'adminListen'>,
+  stop: AbortSignal,
+): Promise<void> {
+  if (seal.isOpen) return;
+  const opened = new AbortController();
+  const signal = AbortSignal.any([stop, opened.signal]);
+  await using closing = new AsyncDisposableStack();
+  // Probes are not authenticated, so they name no slot and no custodian.
+  if (adminListen !== null)
+    closing.defer(await answerProbes(adminListen, 'Sealed', problemRows.Sealed.summary));
+  const operator = closing.adopt(
+    httpServer(
+      (request) => answerOperator(seal, request),
+      () => seal.isOpen && opened.abort(),
+    ),
+    (server) => void server.close().closeAllConnections(),
+  );
+  closing.defer(await placeOperatorSocket(data, (path) => once(operator.listen({ path }), 'listening')));
+
+  let logged = '';
+  for (let waitMs = FIRST_RETRY_MS; ; waitMs = Math.min(2 * waitMs, LAST_RETRY_MS)) {
+    await seal.tryPrograms(signal);
+    if (seal.isOpen || signal.aborted) return;
+    const message = waitingFor(seal.describe());
+    if (message !== logged) log('sealed', { message });
+    logged = message;
+    await delay(waitMs, undefined, { signal }).catch(() => undefined);
+  }
+}
+
+async function answerOperator(seal: ServerSeal, request: IncomingMessage): Promise<Reply> {
+  try {
+    if (request.url === '/DescribeSeal') return [200, seal.describe()];
+    if (request.url !== '/Unseal')
+      return [503, { code: 'SealedException', message: waitingFor(seal.describe()) }];
+    return [200, await seal.call({ call: 'share', share: await readShare(request) })];
+  } catch (error) {
+    // The message of a SyntaxError may quote the share.
+    const message = error instanceof SyntaxError ? 'The request is not JSON.' : messageOf(error);
+    log('share-refused', { message });
+    return [400, { code: 'SealException', message }];
+  }
+}
+
+async function readShare(request: IncomingMessage): Promise<string> {
+  let body = '';
+  for await (const chunk of request) {
+    body += chunk;
+    if (body.length > MAX_BODY) throw new Error('The request is too large for a share.');
+  }
+  return String((JSON.parse(body) as { readonly Share?: unknown }).Share);
+}

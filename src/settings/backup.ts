@@ -1,0 +1,88 @@
+/** The settings of the backup: docs/operate/backup.md. */
+import { type BucketSettings, isBucketUrl } from '../platform/bucket/settings.ts';
+import { optionalEndpoint, optionalFolderOrBucket, storeRegion } from './bucket.ts';
+import { integer, oneOf, optionalPath } from './parsers.ts';
+import { row, type SettingRow } from './row.ts';
+import type { Settings } from './values.ts';
+
+export const backupRows: readonly SettingRow[] = [
+  row('backup', {
+    takes: '<folder|s3://bucket/prefix>',
+    description: 'back up continuously to this repository, made by `lockholm backup init`',
+    default: '',
+    defaultText: 'none',
+    parse: optionalFolderOrBucket,
+  }),
+  row('backupEndpoint', {
+    takes: '<url>',
+    description: 'the S3 store of a repository in a bucket, such as https://s3.eu-west-1.amazonaws.com',
+    default: '',
+    defaultText: 'none',
+    parse: optionalEndpoint,
+  }),
+  row('backupRegion', {
+    takes: '<name>',
+    description: 'the Region of that bucket',
+    default: 'us-east-1',
+    parse: storeRegion,
+  }),
+  row('backupCa', {
+    takes: '<file>',
+    description: 'the certificates to trust for that store, PEM',
+    default: '',
+    defaultText: 'the usual public ones',
+    parse: optionalPath,
+  }),
+  row('backupCredentials', {
+    takes: '<file>',
+    description: 'an AWS credentials file whose `[default]` may use that bucket',
+    default: '',
+    defaultText: 'AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY',
+    parse: optionalPath,
+  }),
+  row('backupDays', {
+    takes: '<days>',
+    description: 'how far back the repository can restore; deleted data stays in it for a day longer',
+    default: '7',
+    parse: integer(0, 3_650),
+    reloads: true,
+    needsApproval: true,
+  }),
+  row('backupOutage', {
+    takes: '<refuse|continue>',
+    description: 'whether new key material is created while the repository cannot be written',
+    default: 'refuse',
+    parse: oneOf(['refuse', 'continue']),
+    reloads: true,
+  }),
+];
+
+/** Returns what is wrong with these settings together. */
+export function backupProblems({
+  backup,
+  backupEndpoint,
+  objects,
+  objectsEndpoint,
+}: Settings): readonly string[] {
+  if (!backup || !isBucketUrl(backup)) return [];
+  if (backupEndpoint === null)
+    return [`backup-endpoint must name the store of ${backup}, such as https://s3.eu-west-1.amazonaws.com`];
+  const overlaps = `${backup}/`.startsWith(`${objects}/`) || `${objects}/`.startsWith(`${backup}/`);
+  return overlaps && backupEndpoint === objectsEndpoint
+    ? ['backup and objects need separate prefixes, and are best kept in separate stores']
+    : [];
+}
+
+/** Returns undefined unless the repository is in a bucket. */
+export function backupBucket(settings: Settings): BucketSettings | undefined {
+  const {
+    backup: url,
+    backupEndpoint: endpoint,
+    backupRegion: region,
+    backupCa: ca,
+    backupCredentials: credentials,
+  } = settings;
+  return url !== null && endpoint !== null && isBucketUrl(url)
+    ? { url, endpoint, region, ca, credentials }
+    : undefined;
+}

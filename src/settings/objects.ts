@@ -1,0 +1,61 @@
+/** The settings that put the content of objects in the bucket of another S3 store. */
+import { isBucketUrl } from '../platform/bucket/settings.ts';
+import { optionalEndpoint, optionalFolderOrBucket, storeRegion } from './bucket.ts';
+import { optionalPath } from './parsers.ts';
+import { NotAllowed } from './problems.ts';
+import { row, type SettingRow } from './row.ts';
+import type { Settings } from './values.ts';
+
+export const objectRows: readonly SettingRow[] = [
+  row('objects', {
+    takes: '<url>',
+    description: 'keep the encrypted content of objects in s3://BUCKET/PREFIX of another S3 store',
+    default: '',
+    defaultText: 'the data folder',
+    parse(raw, folder) {
+      if (raw === '' || isBucketUrl(String(raw))) return optionalFolderOrBucket(raw, folder);
+      throw new NotAllowed('s3://BUCKET/PREFIX');
+    },
+  }),
+  row('objectsEndpoint', {
+    takes: '<url>',
+    description: 'address of the store for --objects, such as https://s3.eu-west-1.amazonaws.com',
+    default: '',
+    defaultText: 'none',
+    parse: optionalEndpoint,
+  }),
+  row('objectsRegion', {
+    takes: '<name>',
+    description: 'Region of the bucket for --objects',
+    default: 'us-east-1',
+    parse: storeRegion,
+  }),
+  row('objectsCa', {
+    takes: '<file>',
+    description: 'certificates in PEM to trust for --objects-endpoint',
+    default: '',
+    defaultText: 'the usual authorities',
+    parse: optionalPath,
+  }),
+  row('objectsCredentials', {
+    takes: '<file>',
+    description: 'AWS credentials file whose [default] has the access key for --objects',
+    default: '',
+    defaultText: 'none',
+    parse: optionalPath,
+  }),
+];
+
+/** Returns what is wrong with these settings together. */
+export function objectProblems(settings: Settings): readonly string[] {
+  const { objects, objectsEndpoint, objectsCredentials, dev, devOpen, data, store } = settings;
+  if (!objects) return objectsEndpoint ? ['objects-endpoint needs objects, such as s3://BUCKET/PREFIX'] : [];
+  return [
+    ...(objectsEndpoint === null ? ['objects needs objects-endpoint, the address of the store'] : []),
+    // Variables would reach the front's environment, and could not be replaced without a restart.
+    ...(objectsCredentials === null ? ['objects needs objects-credentials, an AWS credentials file'] : []),
+    ...(dev || devOpen || (data === ':memory:' && store === null)
+      ? ['objects cannot be combined with dev or a temporary data folder, which would leave content behind']
+      : []),
+  ];
+}

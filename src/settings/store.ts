@@ -1,0 +1,103 @@
+/** The settings that make a server one node of several: docs/operate/several-nodes.md. */
+import { resolve } from 'node:path';
+import { parsePostgresUrl } from '../platform/database/postgres/address.ts';
+import { integer, optionalPath, type Parser, size } from './parsers.ts';
+import { NotAllowed } from './problems.ts';
+import { row, type SettingRow } from './row.ts';
+import type { Settings } from './values.ts';
+
+/** Returns the URL with absolute paths of certificates. */
+const optionalDatabase: Parser<string | null> = (raw, folder) => {
+  if (raw === '') return null;
+  try {
+    parsePostgresUrl(String(raw));
+  } catch (error) {
+    throw error instanceof RangeError ? new NotAllowed(`it ${error.message}`) : error;
+  }
+  const url = new URL(String(raw));
+  for (const name of ['sslrootcert', 'sslcert', 'sslkey']) {
+    const path = url.searchParams.get(name);
+    if (path !== null && path !== 'system') url.searchParams.set(name, resolve(folder, path));
+  }
+  return url.href;
+};
+
+const optionalCommit: Parser<string | null> = (raw) => {
+  if (raw === '') return null;
+  if (!/^[0-9a-f-]{36}$/.test(String(raw)))
+    throw new NotAllowed('it must be the id that the error has named');
+  return String(raw);
+};
+
+/** A smaller number lacks its unit, and would make the node refuse every upload. */
+const optionalSize: Parser<number> = (raw, folder) =>
+  String(raw) === '0' ? 0 : size('1MiB', '1024TiB')(raw, folder);
+
+export const storeRows: readonly SettingRow[] = [
+  row('store', {
+    takes: '<url>',
+    description: 'run as one node of several, on the database postgres://USER@HOST/DATABASE',
+    default: '',
+    defaultText: 'SQLite in the data folder',
+    parse: optionalDatabase,
+    isSecret: true,
+  }),
+  row('storePasswordFile', {
+    takes: '<file>',
+    description: 'a file with the password for --store; read again for each connection',
+    default: '',
+    defaultText: 'the password in the URL',
+    parse: optionalPath,
+  }),
+  row('acceptLostCommit', {
+    takes: '<id>',
+    description: 'use the database of --store although it has lost this commit, which an error has named',
+    default: '',
+    defaultText: 'none',
+    parse: optionalCommit,
+  }),
+  row('storeSize', {
+    takes: '<size>',
+    description: 'the room that the database of --store has, to throttle floods and warn before it is full',
+    default: '0',
+    defaultText: 'not known',
+    parse: optionalSize,
+    isShared: true,
+    reloads: true,
+  }),
+  row('nodes', {
+    takes: '<number>',
+    description: 'run so many nodes on one port, to use more cores; needs --store and Linux',
+    default: '1',
+    parse: integer(1, 64),
+  }),
+];
+
+/** Returns why the settings cannot run several nodes on one port. */
+export function nodesProblems({ nodes, store, adminListen }: Settings): readonly string[] {
+  if (!(nodes > 1)) return [];
+  return [
+    store === null &&
+      'nodes needs store, because only one server can use SQLite: docs/operate/several-nodes.md',
+    process.platform !== 'linux' && 'nodes needs Linux: elsewhere, start each node on a port of its own',
+    (adminListen?.port ?? 0) + nodes > 65_536 &&
+      'admin-listen needs one port for each node: choose a lower one',
+  ].filter((problem) => problem !== false);
+}
+
+/** Returns what is wrong with these settings together. */
+export function storeProblems(settings: Settings): readonly string[] {
+  const { store, storePasswordFile, tls, dev, devOpen, devices = [] } = settings;
+  if (store === null) return storePasswordFile ? ['store-password-file needs store'] : [];
+  if (store === undefined) return [];
+  const refusals: readonly (readonly [isSet: boolean, problem: string])[] = [
+    [dev || devOpen, 'dev, which is for tests on one machine'],
+    [tls === 'auto', 'tls auto, because each node would have its own authority: set tls-cert and tls-key'],
+    [devices.length > 0, 'devices, because a node runs no HSMs: give them to `lockholm hsm-host`'],
+    [
+      Boolean(storePasswordFile) && parsePostgresUrl(store).password() !== '',
+      'store-password-file while its URL has a password too',
+    ],
+  ];
+  return refusals.filter(([isSet]) => isSet).map(([, problem]) => `store cannot be combined with ${problem}`);
+}
