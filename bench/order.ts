@@ -35,7 +35,7 @@ async function fill(server: TestServer, parts: number): Promise<void> {
 
 async function measure({ data, pid }: TestServer): Promise<void> {
   await establishCustodians(data);
-  const order = await callOperator<{ OrderId: string }>(data, 'OpenOrder', {
+  const order = await callOperator(data, 'OpenOrder', {
     AccountId: FIRST_ACCOUNT,
     Authority: 'Example Court',
     Law: 'US',

@@ -56,7 +56,7 @@ async function fill(target: Target): Promise<string> {
 
 async function readReport(folder: string): Promise<void> {
   let After: string | undefined;
-  do After = (await callOperator<{ Next?: string }>(folder, 'ReportCustody', After ? { After } : {})).Next;
+  do After = (await callOperator(folder, 'ReportCustody', After ? { After } : {})).Next;
   while (After !== undefined);
 }
 

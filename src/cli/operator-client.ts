@@ -1,8 +1,10 @@
 /** Sends the calls of commands to a running server, over the operator's socket in its data folder. */
+
 import { stat } from 'node:fs/promises';
 import { type IncomingMessage, request } from 'node:http';
 import { findOperatorSocket } from '../operator/socket.ts';
-import { type SealState, waitingFor } from '../seal/state.ts';
+import type { ExactInput, OperatorName, OperatorOutput } from '../platform/service/operator/api.ts';
+import { waitingFor } from '../seal/state.ts';
 import { Failure } from './failure.ts';
 import { quoteForShell } from './output.ts';
 
@@ -15,10 +17,19 @@ const SILENT_MS = 30_000;
  * Calls an operation of the server that runs on the folder `data`. Rejects with OperatorFailure if the server refuses
  * the call, and with Failure if it is unreachable or sends nothing for `silentMs`.
  */
-export async function callOperator<Output>(
+export const callOperator = <Name extends OperatorName, const Given>(
+  data: string,
+  operation: Name,
+  input: ExactInput<Name, Given>,
+  silentMs?: number,
+  signal?: AbortSignal,
+): Promise<OperatorOutput<Name>> => callUnchecked(data, operation, input, silentMs, signal);
+
+/** Like `callOperator`, without the compiler's checks. It is for an operation that is named only at run time. */
+export async function callUnchecked<Output>(
   data: string,
   operation: string,
-  input: object,
+  input: unknown,
   silentMs = SILENT_MS,
   signal?: AbortSignal,
 ): Promise<Output> {
@@ -32,9 +43,13 @@ export async function callOperator<Output>(
 }
 
 /** Like `callOperator`, but returns undefined if the server is unreachable, for commands that work without one. */
-export async function askServer<Output>(data: string, operation: string): Promise<Output | undefined> {
+export async function askServer<Name extends OperatorName, const Given>(
+  data: string,
+  operation: Name,
+  input: ExactInput<Name, Given>,
+): Promise<OperatorOutput<Name> | undefined> {
   try {
-    return await callOperator<Output>(data, operation, {});
+    return await callOperator<Name, Given>(data, operation, input);
   } catch (error) {
     if (error instanceof Failure && !(error instanceof OperatorFailure)) return undefined;
     throw error;
@@ -43,7 +58,7 @@ export async function askServer<Output>(data: string, operation: string): Promis
 
 /** A sealed server's port is closed. If one runs on `data`, returns a new line with what it waits for. */
 export const sealedHint = (data: string): Promise<string> =>
-  callOperator<SealState>(data, 'DescribeSeal', {}, 2000).then(
+  callOperator(data, 'DescribeSeal', {}, 2000).then(
     (state) => (state.Sealed ? `\nIn ${data}: ${waitingFor(state)}` : ''),
     () => '',
   );

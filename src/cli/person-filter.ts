@@ -3,10 +3,6 @@ import { isPerson, PERSON_HELP, parsePerson } from '../custody/person-name.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
 import { askServer } from './operator-client.ts';
 
-interface Listed {
-  readonly Accounts: readonly { readonly AccountId: string; readonly Name: string }[];
-}
-
 /**
  * Returns the entries of the person that `--who` names. A declared party has the name of its account, which only a
  * running server can look up. Rejects with a Failure for an unknown name.
@@ -21,7 +17,7 @@ export async function entriesOfPerson<Entry extends { readonly Principal: string
   if (person !== undefined) return entries.filter(({ Principal }) => isPerson(person, Principal));
   const printed = entries.filter(({ Principal }) => Principal === who);
   if (printed.length > 0) return printed;
-  const { Accounts = [] } = (await askServer<Listed>(data, 'ListAccounts')) ?? {};
+  const { Accounts = [] } = (await askServer(data, 'ListAccounts', {})) ?? {};
   const named = Accounts.filter(({ Name }) => who === Name || who.startsWith(`${Name} (`));
   if (named.length > 0)
     return entries.filter(({ Principal }) =>

@@ -160,9 +160,7 @@ async function findBackups(
 ): Promise<readonly BackupDescription[] | undefined> {
   const local = await findServer({ data }, {}, {}).catch(() => undefined);
   if (URL.parse(local?.url ?? '')?.origin !== endpoint.origin) return undefined;
-  const listed = await callOperator<{ Backups: BackupDescription[] }>(data, 'ListBackups', {}).catch(
-    () => undefined,
-  );
+  const listed = await callOperator(data, 'ListBackups', {}).catch(() => undefined);
   return listed?.Backups.filter(({ Status }) => Status !== 'Deleted');
 }
 

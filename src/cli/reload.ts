@@ -18,7 +18,7 @@ export function registerReload(program: Command): void {
     .command('reload')
     .description('reload the settings of a running server, and list those that need a restart');
   addServerOptions(command).action(async ({ data, config, json }: Options) => {
-    const reloaded = await callOperator<ReloadedSettings>(data, 'ReloadSettings', {});
+    const reloaded = await callOperator(data, 'ReloadSettings', {});
     if (json) printJson(reloaded);
     else print(textOf(reloaded));
     await requireSameFile(findSettingsFile(config), reloaded.SettingsFile);

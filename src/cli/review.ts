@@ -75,7 +75,7 @@ async function review(
 }
 
 export async function submitFinding(data: string, file: SignedFile, json = false): Promise<void> {
-  const output = await callOperator<{ readonly Reviewer: string }>(data, 'ReviewAction', {
+  const output = await callOperator(data, 'ReviewAction', {
     Finding: JSON.stringify(file),
   });
   if (json) printJson(output);

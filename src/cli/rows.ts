@@ -1,5 +1,4 @@
 import type { Command } from 'commander';
-import type { CheckedRows } from '../log/operations/refused-rows.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from './custodians/request.ts';
 import { Failure } from './failure.ts';
 import { callOperator } from './operator-client.ts';
@@ -25,7 +24,7 @@ export function registerRows(program: Command): void {
   addServerOptions(withRequestOptions(accept)).action(
     async (Digest: string, { data, json, ...options }: Options) => {
       if (await writeRequest(data, 'AcceptRows', { Digest }, options)) return;
-      const output = await callOperator<{ readonly Count: number }>(data, 'AcceptRows', { Digest });
+      const output = await callOperator(data, 'AcceptRows', { Digest });
       if (json) printJson(output);
       else print(`Rows accepted: ${output.Count}. ${RESTART} Then repeat the changes that were undone.`);
     },
@@ -33,7 +32,7 @@ export function registerRows(program: Command): void {
 }
 
 async function check({ data, json }: Options): Promise<void> {
-  const output = await callOperator<CheckedRows>(data, 'CheckRows', {});
+  const output = await callOperator(data, 'CheckRows', {});
   const { Count, Rows, Incomplete, Held, Digest } = output;
   if (json) printJson(output);
   else if (Count > 0)

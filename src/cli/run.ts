@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
 import { parseSignedFile } from '../operator/custodians/documents.ts';
 import { needsReview } from '../platform/service/custodians/actions.ts';
-import type { SealState } from '../seal/state.ts';
+import type { OperatorName, OperatorOutput } from '../platform/service/operator/api.ts';
 import { readText } from './custodians/files.ts';
-import { callOperator } from './operator-client.ts';
+import { callUnchecked } from './operator-client.ts';
 import { showProduction } from './orders/archive.ts';
 import { print, printFacts, printJson, printNotice } from './output.ts';
 import { parsePath } from './path-argument.ts';
@@ -12,17 +12,19 @@ import { submitFinding } from './review.ts';
 import { followRotation } from './seal/rotate.ts';
 import { showChanged } from './seal/show.ts';
 
-type Output = Readonly<Record<string, unknown>>;
-type FollowUp = (output: Output, data: string) => Promise<void> | void;
+type FollowUp<Output> = (output: Output, data: string) => Promise<void> | void;
 
-const showCredentials: FollowUp = ({ AccountId, EncryptedCredentials }) => {
+const showCredentials: FollowUp<OperatorOutput<'CreateAccount' | 'CreateAccessKey'>> = ({
+  AccountId,
+  EncryptedCredentials,
+}) => {
   print(String(EncryptedCredentials).trimEnd());
   printNotice(
     `Give the output to the owner of account ${AccountId}, who opens it with: age --decrypt -i KEY-FILE`,
   );
 };
 
-const showMembers: FollowUp = (output) =>
+const showMembers: FollowUp<object> = (output) =>
   printFacts(
     Object.entries(output).map(([name, value]) => [
       name,
@@ -31,16 +33,16 @@ const showMembers: FollowUp = (output) =>
   );
 
 /** Shows the results of the operations for which a list of members is not enough. */
-const followUps: Readonly<Record<string, FollowUp>> = {
+const followUps: { readonly [Name in OperatorName]?: FollowUp<OperatorOutput<Name>> } = {
   CreateAccount: showCredentials,
   CreateAccessKey: showCredentials,
   ApproveSettings: () =>
     print('Settings that can be reloaded are in force. Restart the server for the others.'),
-  ProduceOrder: ({ OrderId }, data) => showProduction(data, String(OrderId)),
+  ProduceOrder: ({ OrderId }, data) => showProduction(data, OrderId),
   PutRules: () => print('The rules are in force.'),
-  AddSealSlot: (state) => showChanged(state as SealState),
-  RemoveSealSlot: (state) => showChanged(state as SealState),
-  RotateSeal: (state, data) => followRotation(state as SealState, data),
+  AddSealSlot: (state) => showChanged(state),
+  RemoveSealSlot: (state) => showChanged(state),
+  RotateSeal: (state, data) => followRotation(state, data),
 };
 
 const ROTATE_NEXT =
@@ -56,9 +58,11 @@ export function registerRun(program: Command): void {
     const file = parseSignedFile(await readText(path));
     if (file.finding !== undefined) return submitFinding(data, file, json);
     const { id, operation, input } = file.statement;
-    const output = await callOperator<Output>(data, operation, { ...input, Approval: JSON.stringify(file) });
+    // The file names the operation, so the compiler cannot relate the output to its follow-up.
+    const followUp = (followUps as Readonly<Record<string, FollowUp<object>>>)[operation];
+    const output = await callUnchecked<object>(data, operation, { ...input, Approval: JSON.stringify(file) });
     if (json) printJson(output);
-    else await (followUps[operation] ?? showMembers)(output, data);
+    else await (followUp ?? showMembers)(output, data);
     if (operation === 'PutRules' && input.First) printNotice(ROTATE_NEXT);
     if (needsReview(file)) printNotice(`The action stays open until it is reviewed: lockholm review ${id}`);
   });

@@ -25,7 +25,7 @@ export function registerStatus(program: Command): void {
     .description('show the status of a server, and what its operator has to do')
     .option('--check', 'show only the problems, and exit with 1 if there are any');
   addServerOptions(command).action(async (options: Options) => {
-    const status = await callOperator<Status>(options.data, 'GetStatus', {}).catch(async (error: unknown) => {
+    const status = await callOperator(options.data, 'GetStatus', {}).catch(async (error: unknown) => {
       const isOutage =
         error instanceof OperatorFailure && (await unreadyReason(options.data)) === DATABASE_SILENT;
       throw isOutage ? showOutage(options) : error;
@@ -67,7 +67,7 @@ const otherVersion = ({ Version }: Status, cause: unknown): Failure =>
 
 /** The settings that a client profile needs, apart from keys. */
 export async function clientDefaults(data: string): Promise<{ endpoint: string; region: string }> {
-  const { Endpoint, ClientRegion } = await callOperator<Status>(data, 'GetStatus', {});
+  const { Endpoint, ClientRegion } = await callOperator(data, 'GetStatus', {});
   return { endpoint: Endpoint, region: ClientRegion };
 }
 

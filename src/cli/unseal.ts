@@ -32,7 +32,7 @@ export function registerUnseal(program: Command): void {
       : await decryptShares(identity, await readText(identity), before)) {
       // The server chooses what the key decrypts, and the key may open other secrets too.
       if (!SHARE_LINE.test(Share.trim())) throw new Failure(NOT_A_SHARE);
-      state = await callOperator<SealState>(data, 'Unseal', { Share });
+      state = await callOperator(data, 'Unseal', { Share });
       if (before.Sealed && !state.Sealed) break;
     }
     if (json) printJson(state);

@@ -5,7 +5,6 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
 import { messageOf } from '../core/errors.ts';
 import { addressText } from '../hsm/client/address.ts';
-import type { Status } from '../operator/operations/get-status.ts';
 import { addProfileOptions, findServer, type ProfileOptions, selectProfile } from './api-profile.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
 import { callOperator, sealedHint, unreadyReason } from './operator-client.ts';
@@ -87,12 +86,7 @@ async function requireHealthy(url: URL, ca: string | undefined, timeoutMs: numbe
 
 /** Returns the URL of the server that runs on the folder. Rejects if there is none, or if it is not ready. */
 async function requireReady(data: string, timeoutMs: number): Promise<string> {
-  const { Endpoint, Problems } = await callOperator<Status>(
-    data,
-    'GetStatus',
-    {},
-    Math.max(1, Math.ceil(timeoutMs)),
-  );
+  const { Endpoint, Problems } = await callOperator(data, 'GetStatus', {}, Math.max(1, Math.ceil(timeoutMs)));
   const problem = Problems.find(({ Level }) => Level === 'unready');
   if (problem !== undefined) throw new Failure(problem.Detail);
   return Endpoint;

@@ -11,7 +11,6 @@ import { fetchEvidence } from '../../src/cli/audit/tenant/fetch.ts';
 import type { Saved } from '../../src/cli/audit/tenant/saved.ts';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { DAY_MS } from '../../src/core/clock.ts';
-import type { CheckedRows } from '../../src/log/operations/refused-rows.ts';
 import { findProof, requireHistory } from '../../src/log/tree/anchor.ts';
 import { JournalError } from '../../src/platform/audit/contract.ts';
 import { FreshRows } from '../../src/platform/audit/fresh-rows/fresh-rows.ts';
@@ -103,7 +102,7 @@ test('a journal that is full for many checkpoints, while rows still change', asy
 
 async function requireNoAlarm(server: TestServer): Promise<void> {
   await callOperator(server.data, 'CreateCheckpoint', {});
-  const { Count, Incomplete, Held } = await callOperator<CheckedRows>(server.data, 'CheckRows', {});
+  const { Count, Incomplete, Held } = await callOperator(server.data, 'CheckRows', {});
   assert.deepEqual([Count, Incomplete, Held], [0, false, false]);
   assert.doesNotMatch(server.logged(), /last-usage|trusts the rows/);
 }

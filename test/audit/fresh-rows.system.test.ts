@@ -10,10 +10,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import * as kms from '@aws-sdk/client-kms';
 import { GetSessionTokenCommand, STSClient } from '@aws-sdk/client-sts';
 import { callOperator } from '../../src/cli/operator-client.ts';
-import type { CheckedRows } from '../../src/log/operations/refused-rows.ts';
-import type { CheckpointFacts } from '../../src/log/operations/tree.ts';
 import { credentialsSection, type ProfileKey } from '../../src/operator/accounts/aws-files.ts';
-import type { Status } from '../../src/operator/operations/get-status.ts';
 import { storePath } from '../../src/platform/files/data-files.ts';
 import { OPERATOR_ACCOUNT } from '../../src/platform/service/operator/operation.ts';
 import { eventsOf, kmsClient } from '../custodians/tenant.ts';
@@ -66,7 +63,7 @@ async function onPostgres(): Promise<Target> {
 
 const putBack = (where: string) =>
   `DELETE FROM ROWS WHERE ${where}; INSERT INTO ROWS SELECT * FROM earlier WHERE ${where}`;
-const check = (server: TestServer) => callOperator<CheckedRows>(server.data, 'CheckRows', {});
+const check = (server: TestServer) => callOperator(server.data, 'CheckRows', {});
 const kinds = async (server: TestServer) =>
   (await check(server)).Rows.map(({ Kind, Table }) => `${Kind} ${Table}`);
 const run = (server: TestServer, ...args: string[]) => lockholm([...args, '--data', server.data]);
@@ -159,7 +156,7 @@ for (const open of [onSqlite, onPostgres])
       assert.match(server.logged(), /contradict the journal/);
       assert.match((await run(server, 'audit', 'tail', '--event', 'RowsRefused')).stdout, /RowsRefused/);
       assert.match((await run(server, 'status', '--check')).stdout, /put back or removed/);
-      const { AdminEndpoint } = await callOperator<Status>(server.data, 'GetStatus', {});
+      const { AdminEndpoint } = await callOperator(server.data, 'GetStatus', {});
       const metrics = await (await fetch(`${AdminEndpoint}/metrics`)).text();
       assert.match(metrics, /^lockholm_problem\{kind="RowsRefused"[^}]*\} 1$/m);
       const { code, stderr } = await run(server, 'rows', 'check');
@@ -226,8 +223,7 @@ for (const open of [onSqlite, onPostgres])
     });
 
     test("custodians can accept the removal of the server's ids, which the tree still has", async () => {
-      const origin = async () =>
-        (await callOperator<CheckpointFacts>(server.data, 'CreateCheckpoint', {})).Origin;
+      const origin = async () => (await callOperator(server.data, 'CreateCheckpoint', {})).Origin;
       const before = await origin();
       await server.stop();
       await target.edit("DELETE FROM ROWS WHERE id = 'identity'");

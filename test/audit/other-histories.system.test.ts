@@ -10,7 +10,6 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { ListKeysCommand } from '@aws-sdk/client-kms';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { followJournal } from '../../src/log/check-rows.ts';
-import type { CheckedRows } from '../../src/log/operations/refused-rows.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
 import {
   claimIn,
@@ -98,7 +97,7 @@ async function run<T>(history: History, work: (server: TestServer) => Promise<T>
 type Credentials = TestNodes['credentials'];
 const use = (server: TestServer, key: Credentials) => kmsClient(server, key).send(new ListKeysCommand());
 const checkpoint = ({ data }: TestServer) => callOperator(data, 'CreateCheckpoint', {});
-const check = ({ data }: TestServer) => callOperator<CheckedRows>(data, 'CheckRows', {});
+const check = ({ data }: TestServer) => callOperator(data, 'CheckRows', {});
 const accept = async (server: TestServer) =>
   callOperator(server.data, 'AcceptRows', { Digest: (await check(server)).Digest });
 const revoke = async (server: TestServer, { accessKeyId: AccessKeyId }: Credentials) => {

@@ -8,7 +8,7 @@ import { after, test } from 'node:test';
 import { promisify } from 'node:util';
 import { ApiClient } from '../../src/cli/api-client.ts';
 import { TenantLog } from '../../src/cli/audit/tenant-log.ts';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../src/cli/operator-client.ts';
 import * as cloudTrail from '../../src/core/shapes/cloudtrail.ts';
 import * as model from '../../src/core/shapes/lockholm.ts';
 import { configSection, credentialsSection } from '../../src/operator/accounts/aws-files.ts';
@@ -31,7 +31,7 @@ after(async () => {
 
 async function operatorKey(operation: string, AccountId: string, Name: string): Promise<Credentials> {
   type Made = { AccessKey: Record<'AccessKeyId' | 'SecretAccessKey', string> };
-  const { AccessKey } = await callOperator<Made>(server.data, operation, { Name, AccountId });
+  const { AccessKey } = await callUnchecked<Made>(server.data, operation, { Name, AccountId });
   return { accessKeyId: AccessKey.AccessKeyId, secretAccessKey: AccessKey.SecretAccessKey };
 }
 const acme = await operatorKey('CreateAccount', ACME, 'acme');

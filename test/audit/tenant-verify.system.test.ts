@@ -9,7 +9,7 @@ import { ApiClient } from '../../src/cli/api-client.ts';
 import { checkLog } from '../../src/cli/audit/tenant/check.ts';
 import { fetchEvidence } from '../../src/cli/audit/tenant/fetch.ts';
 import type { Saved } from '../../src/cli/audit/tenant/saved.ts';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../src/cli/operator-client.ts';
 import { waitForArchive } from '../../src/cli/orders/archive.ts';
 import { DAY_MS } from '../../src/core/clock.ts';
 import * as model from '../../src/core/shapes/lockholm.ts';
@@ -43,7 +43,7 @@ after(async () => {
 
 async function createAccount(AccountId: string, Name: string): Promise<Credentials> {
   type Made = { AccessKey: Record<'AccessKeyId' | 'SecretAccessKey', string> };
-  const { AccessKey } = await callOperator<Made>(data, 'CreateAccount', { Name, AccountId });
+  const { AccessKey } = await callUnchecked<Made>(data, 'CreateAccount', { Name, AccountId });
   return { accessKeyId: AccessKey.AccessKeyId, secretAccessKey: AccessKey.SecretAccessKey };
 }
 const [acme, rival] = [await createAccount(ACME, 'acme'), await createAccount(RIVAL, 'rival')];
@@ -80,7 +80,7 @@ await establishCustodians(data, {
 });
 
 async function produceOrder(more = {}): Promise<string> {
-  const order = await callOperator<{ OrderId: string }>(data, 'OpenOrder', {
+  const order = await callUnchecked<{ OrderId: string }>(data, 'OpenOrder', {
     ...{
       AccountId: ACME,
       Authority: 'Example Court',

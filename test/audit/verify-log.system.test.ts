@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { KMS } from '@aws-sdk/client-kms';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../src/cli/operator-client.ts';
 import { createSealFile } from '../../src/engine/seal/file.ts';
 import type { CheckpointFacts } from '../../src/log/operations/tree.ts';
 import { configSection, credentialsSection } from '../../src/operator/accounts/aws-files.ts';
@@ -49,8 +49,8 @@ async function start(name: string, ...args: readonly string[]): Promise<TestServ
   servers.push(server);
   return server;
 }
-const checkpoint = ({ data }: TestServer) => callOperator<CheckpointFacts>(data, 'CreateCheckpoint', {});
-const status = ({ data }: TestServer) => callOperator<Status>(data, 'GetStatus', {});
+const checkpoint = ({ data }: TestServer) => callUnchecked<CheckpointFacts>(data, 'CreateCheckpoint', {});
+const status = ({ data }: TestServer) => callUnchecked<Status>(data, 'GetStatus', {});
 const problems = async (server: TestServer) => (await status(server)).Problems.map(({ Kind }) => Kind);
 const problemOf = async (server: TestServer) => (await checkpoint(server)).Witnesses[0]?.Problem ?? '';
 const verify = ({ data }: TestServer, state: string, ...args: readonly string[]) =>
@@ -88,7 +88,7 @@ test('the witness and the verifier accept the log, across a kill and rotations',
   assert.ok((await problems(server)).includes('WitnessFailing'));
   await witness.addLog(first.Key);
   await encrypt(server, credentials, 300);
-  await callOperator(server.data, 'RotateDomainKey', {});
+  await callUnchecked(server.data, 'RotateDomainKey', {});
   const { Size } = await checkpoint(server);
   const { AdminEndpoint, Problems } = await status(server);
   assert.ok(!Problems.some(({ Kind }) => /Witness|Checkpoint/.test(Kind)));
@@ -98,7 +98,7 @@ test('the witness and the verifier accept the log, across a kill and rotations',
   await server.kill();
   assert.equal((await verify(server, 'saved', '--witness', witness.key)).code, 0);
   server = await start('data');
-  await callOperator(server.data, 'RotateSeal', {});
+  await callUnchecked(server.data, 'RotateSeal', {});
   await server.stop();
   server = await start('data');
   newest = await checkpoint(server);
@@ -137,7 +137,7 @@ test('both refuse a log that was put back with its rows, first as shortened and 
   server = await start('data');
   await encrypt(server, credentials, 30);
   const revoked = { AccessKeyId: spare.accessKeyId, Status: 'Inactive' };
-  await callOperator(server.data, 'UpdateAccessKey', revoked);
+  await callUnchecked(server.data, 'UpdateAccessKey', revoked);
   await assert.rejects(encrypt(server, spare, 1));
   newest = await checkpoint(server);
   await verify(server, 'saved');
@@ -293,7 +293,7 @@ test('nodes on PostgreSQL share one tree, and refuse to sign one that was put ba
   await assert.rejects(busy(follower), /this node has seen a tree/);
   assert.ok((await problems(follower)).includes('CheckpointFailing'));
   assert.equal((await verify(follower, 'nodes')).code, 3);
-  await callOperator(follower.data, 'BeginNewLog', {});
+  await callUnchecked(follower.data, 'BeginNewLog', {});
   assert.notEqual((await checkpoint(follower)).Origin, first.Origin);
   assert.equal((await verify(follower, 'nodes')).code, 0);
 });

@@ -7,7 +7,7 @@ import { after, test } from 'node:test';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { readRestoreMark } from '../../src/backup/restore/mark.ts';
 import { verifyBucket, verifyCiphertext } from '../../src/backup/verify-bucket.ts';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../src/cli/operator-client.ts';
 import { encodeDocument } from '../../src/engine/seal/document.ts';
 import { loadSeal, openByFile } from '../../src/engine/seal/file.ts';
 import { newQuorumSlot } from '../../src/engine/seal/quorum.ts';
@@ -179,7 +179,7 @@ test('a restore needs only the bucket and a seal, here with a quorum, and a dril
 
 test('after a rotation of the seal the repository continues, and earlier points need the earlier seal', async () => {
   const at = new Date(await site.saved()).toISOString();
-  await callOperator(path('drill'), 'RotateSeal', {});
+  await callUnchecked(path('drill'), 'RotateSeal', {});
   await sealWhen(path('drill'), ({ Generation, Rotating }) => Generation === 2 && !Rotating);
   // The front now listens on another port.
   await site.use('drill');

@@ -14,7 +14,6 @@ import { verifyRepository } from '../../src/backup/verify.ts';
 import { readJournal } from '../../src/cli/audit/journal.ts';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { DAY_MS } from '../../src/core/clock.ts';
-import type { Status } from '../../src/operator/operations/get-status.ts';
 import { BucketClient } from '../../src/platform/bucket/client.ts';
 import { MARKER_KEY } from '../../src/services/s3/content/bucket/marker.ts';
 import { anyCaller, succeeded } from '../support/any-service.ts';
@@ -52,7 +51,7 @@ async function start(name: string, ...args: readonly string[]): Promise<TestServ
 }
 const restore = (name: string, ...args: readonly string[]) =>
   lockholm(['backup', 'restore', path('repo'), '--data', path(name), ...args]);
-const statusOf = async ({ data }: TestServer) => (await callOperator<Status>(data, 'GetStatus', {})).Backup;
+const statusOf = async ({ data }: TestServer) => (await callOperator(data, 'GetStatus', {})).Backup;
 const logOf = ({ data }: TestServer) =>
   Array.fromAsync(readJournal(data), ({ envelope, body }) =>
     Buffer.concat([envelope, body]).toString('latin1'),

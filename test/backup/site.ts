@@ -10,7 +10,7 @@ import { bucketRepository, initBucketRepository } from '../../src/backup/reposit
 import { RepositoryCipher } from '../../src/backup/repository/cipher.ts';
 import { initRepository } from '../../src/backup/repository/folder.ts';
 import { restoreBackup } from '../../src/backup/restore/restore.ts';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../src/cli/operator-client.ts';
 import { backupKeyOf } from '../../src/engine/seal/backup-key.ts';
 import { loadSeal, openByFile } from '../../src/engine/seal/file.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
@@ -73,7 +73,7 @@ export async function startSite(common: readonly string[] = [], bucket?: BucketS
   const s3: ReturnType<typeof s3Caller> = (...args) => s3Caller(server)(...args);
   const kms = async (name: string, input = {}) =>
     JSON.parse(succeeded(await call(`kms:${name}`, input)) || '{}');
-  const status = async () => (await callOperator<Status>(server.data, 'GetStatus', {})).Backup;
+  const status = async () => (await callUnchecked<Status>(server.data, 'GetStatus', {})).Backup;
   succeeded(await s3('PUT', '/files'));
   return {
     path,
@@ -83,7 +83,7 @@ export async function startSite(common: readonly string[] = [], bucket?: BucketS
     status,
     start,
     server: () => server,
-    operator: <T>(name: string, input = {}) => callOperator<T>(server.data, name, input),
+    operator: <T>(name: string, input = {}) => callUnchecked<T>(server.data, name, input),
     restore: (name: string, at?: number, backup = 'repo') =>
       restoreBackup({
         backup: place(backup)[0] ?? '',

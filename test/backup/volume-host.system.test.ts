@@ -10,7 +10,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { folderRepository, initRepository } from '../../src/backup/repository/folder.ts';
 import { verifyRepository } from '../../src/backup/verify.ts';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../src/cli/operator-client.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
 import { anyCaller, element, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
@@ -40,7 +40,7 @@ let server = await start('single', ...backup);
 const { credentialsFile } = server;
 const call = async (action: string, input: object) =>
   succeeded(await anyCaller({ ...server, credentialsFile })(action, input));
-const operator = <T>(name: string, input = {}) => callOperator<T>(server.data, name, input);
+const operator = <T>(name: string, input = {}) => callUnchecked<T>(server.data, name, input);
 const stateOf = async (id: string) =>
   element(await call('ec2:DescribeVolumes', { 'VolumeId.1': id }), 'status');
 const newVolume = async () =>

@@ -9,7 +9,7 @@ import {
   PutKeyPolicyCommand,
 } from '@aws-sdk/client-kms';
 import { readJournal } from '../../src/cli/audit/journal.ts';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../src/cli/operator-client.ts';
 import type { ListedAccess } from '../../src/operator/custody/list-access.ts';
 import { parseBody, parseEnvelope } from '../../src/platform/audit/entry.ts';
 import type { EnforcedPolicies } from '../../src/services/kms/operator/enforce-policies.ts';
@@ -32,7 +32,7 @@ test('boto3 manages users, roles and sessions, which may do what policies allow'
   runPythonSuite('boto3_iam', server, 38));
 
 test('boto3 manages grants, which users and roles of two accounts use', async () => {
-  const { AccessKey } = await callOperator<{
+  const { AccessKey } = await callUnchecked<{
     AccessKey: { AccessKeyId: string; SecretAccessKey: string };
   }>(server.data, 'CreateAccount', {});
   await runPythonSuite('boto3_grants', server, 5, {
@@ -82,19 +82,19 @@ test('an operator lists who can use a key, and resets a policy that locks everyo
   const made = await kms.send(new CreateKeyCommand({ Policy: sealed, BypassPolicyLockoutSafetyCheck: true }));
   const KeyId = made.KeyMetadata?.Arn ?? '';
   const can = async (Action: string, Key = KeyId) =>
-    (await callOperator<ListedAccess>(server.data, 'ListAccess', { Action, Subject: Key })).Access.find(
+    (await callUnchecked<ListedAccess>(server.data, 'ListAccess', { Action, Subject: Key })).Access.find(
       ({ Principal }) => Principal === root,
     )?.Conditions;
   assert.deepEqual(await can('kms:DescribeKey'), []);
   assert.deepEqual(await can('kms:Decrypt'), ['if kms:EncryptionContext:tenant StringEquals one']);
   assert.equal(await can('kms:PutKeyPolicy'), undefined);
-  const { Refusing } = await callOperator<EnforcedPolicies>(server.data, 'EnforcePolicies', {});
+  const { Refusing } = await callUnchecked<EnforcedPolicies>(server.data, 'EnforcePolicies', {});
   const refused = Refusing.find(({ KeyArn }) => KeyArn === KeyId)?.Actions;
   assert.deepEqual(refused, ['kms:Encrypt', 'kms:Decrypt', 'kms:GenerateDataKey', 'kms:PutKeyPolicy']);
 
   const put = new PutKeyPolicyCommand({ KeyId, Policy: sealed, BypassPolicyLockoutSafetyCheck: true });
   await assert.rejects(kms.send(put), { name: 'AccessDeniedException' });
-  const reset = () => callOperator(server.data, 'ResetKeyPolicy', { Key: KeyId });
+  const reset = () => callUnchecked(server.data, 'ResetKeyPolicy', { Key: KeyId });
   await reset();
   await kms.send(new EncryptCommand({ KeyId, Plaintext: Buffer.from('x') }));
   await assert.rejects(reset(), /can change the policy/);
@@ -104,7 +104,7 @@ test('an operator lists who can use a key, and resets a policy that locks everyo
 });
 
 test('cross-account use is limited by the key policy, and reveals nothing about other keys', async () => {
-  const made = await callOperator<{
+  const made = await callUnchecked<{
     AccountId: string;
     AccessKey: { AccessKeyId: string; SecretAccessKey: string };
   }>(server.data, 'CreateAccount', {});

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { EncryptCommand } from '@aws-sdk/client-kms';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../src/cli/operator-client.ts';
 import { type RawOptions, rawCaller } from '../clients/raw.ts';
 import { keyInStore } from '../custody/key-in-store.ts';
 import { type RunningServer, startRunning } from '../custody/running.ts';
@@ -49,7 +49,7 @@ async function startsHsm(ClusterId: string, zone: string, as: RawOptions): Promi
 before(async () => {
   server = await startRunning();
   user = new HsmUser(server);
-  const { AccessKey } = await callOperator<{ AccessKey: { AccessKeyId: string; SecretAccessKey: string } }>(
+  const { AccessKey } = await callUnchecked<{ AccessKey: { AccessKeyId: string; SecretAccessKey: string } }>(
     server.data,
     'CreateAccount',
     { Name: 'guest', AccountId: GUEST },
@@ -65,7 +65,7 @@ before(async () => {
     usage: 0,
     extractable: false,
   });
-  await callOperator(server.data, 'BackUpHsmClusters', { ClusterId: cluster });
+  await callUnchecked(server.data, 'BackUpHsmClusters', { ClusterId: cluster });
   ({ BackupId, BackupArn: ResourceArn } = (await call('DescribeBackups', {})).Backups[0]);
 });
 after(async () => {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, test } from 'node:test';
 import { CreateKeyCommand, EncryptCommand, ListKeysCommand } from '@aws-sdk/client-kms';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../src/cli/operator-client.ts';
 import type { SignedFile } from '../../src/operator/custodians/documents.ts';
 import type { Statement } from '../../src/platform/service/custodians/actions.ts';
 import type { Rules } from '../../src/platform/service/custodians/rules.ts';
@@ -48,7 +48,7 @@ async function assertRefused(call: SignedFile | Promise<unknown>, reason: RegExp
 test('the first rules need the signature of everyone in them', async () => {
   await assertRefused(keyRequest(), /has no custodians/);
   await assertRefused(
-    callOperator(data, 'PutRules', { Rules: JSON.stringify(rules), First: true }),
+    callUnchecked(data, 'PutRules', { Rules: JSON.stringify(rules), First: true }),
     /cannot do this alone/,
   );
   await assertRefused(
@@ -79,7 +79,7 @@ test('one operator is refused every covered operation', async () => {
     PutRules: { Rules: '{}', First: false },
   };
   for (const [name, input] of Object.entries(calls))
-    await assertRefused(callOperator(data, name, input), /cannot do this alone/);
+    await assertRefused(callUnchecked(data, name, input), /cannot do this alone/);
 });
 
 test("a new account's secrets reach only its owner, and the signatures reach its log", async () => {
@@ -118,7 +118,7 @@ const refusals: Record<string, [(file: SignedFile) => SignedFile | Promise<unkno
   ],
   'another input in the call': [
     (file) =>
-      callOperator(data, 'CreateAccessKey', {
+      callUnchecked(data, 'CreateAccessKey', {
         AccountId,
         Name: 'x',
         Approval: JSON.stringify(byQuorum(file)),
@@ -146,7 +146,7 @@ const refusals: Record<string, [(file: SignedFile) => SignedFile | Promise<unkno
   'the signatures of a finding': [
     (file) => {
       const Approval = JSON.stringify(byQuorum({ ...file, finding: { verdict: 'unjustified', note: 'no' } }));
-      return callOperator(data, 'CreateAccessKey', { AccountId, Approval });
+      return callUnchecked(data, 'CreateAccessKey', { AccountId, Approval });
     },
     /is a finding/,
   ],
@@ -165,7 +165,7 @@ test('a request runs once, even if it is sent ten times at once', async () => {
 test('one operator deactivates an access key, and a quorum reactivates it and resets a policy', async () => {
   const credentials = await owner.open(await runApproved(data, 'CreateAccessKey', { AccountId }));
   const kms = kmsClient(server, credentials);
-  await callOperator(data, 'UpdateAccessKey', { AccessKeyId: credentials.accessKeyId, Status: 'Inactive' });
+  await callUnchecked(data, 'UpdateAccessKey', { AccessKeyId: credentials.accessKeyId, Status: 'Inactive' });
   await assert.rejects(kms.send(new ListKeysCommand()));
   await runApproved(data, 'UpdateAccessKey', { AccessKeyId: credentials.accessKeyId, Status: 'Active' });
   const Policy = JSON.stringify({
@@ -221,7 +221,7 @@ test('the operator’s check verifies every approval and review so far', async (
     data,
     signedBy({ ...request, finding: { verdict: 'unjustified', note: 'No ticket.' } }, 'fay'),
   );
-  await callOperator(data, 'CreateCheckpoint', {});
+  await callUnchecked(data, 'CreateCheckpoint', {});
   const { stdout, stderr } = await lockholm(['audit', 'verify', '--data', data, '--state', `${data}/saved`]);
   assert.match(stdout, /^approvals +\d+ with valid signatures, and 2 of their reviews\n[a-z]/m, stderr);
 });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../src/cli/operator-client.ts';
 import { DAY_MS } from '../../src/core/clock.ts';
 import { putRules } from '../../src/operator/custodians/operations/put-rules.ts';
 import { isReviewOverdue, listActions } from '../../src/platform/service/custodians/actions.ts';
@@ -47,7 +47,7 @@ const { data, clock, rows } = operator;
 
 test('an operator who acts alone is refused if custodians are appointed meanwhile', async () => {
   meanwhile = () => establishCustodians(data);
-  await assert.rejects(callOperator(data, 'Probe', {}), /cannot do this alone/);
+  await assert.rejects(callUnchecked(data, 'Probe', {}), /cannot do this alone/);
 });
 
 test("a quorum's recipient applies after seven days of a trusted clock", async () => {
@@ -102,7 +102,7 @@ test('an operator cannot keep an account from objecting by deactivating its acce
   const made = await runApproved<object>(data, 'CreateAccount', { AccountId, Recipient: owner.recipient });
   await runApproved(data, 'AnnounceRootRecipient', announcement);
   const AccessKeyId = (await owner.open(made)).accessKeyId;
-  await callOperator(data, 'UpdateAccessKey', { AccessKeyId, Status: 'Inactive' });
+  await callUnchecked(data, 'UpdateAccessKey', { AccessKeyId, Status: 'Inactive' });
   for (let day = 1; day <= 7; day++) {
     clock.time += DAY_MS;
     await operator.runner.poll();

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { after, before, test } from 'node:test';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../src/cli/operator-client.ts';
 import { credentialsIn, element, policyOf, succeeded } from '../support/any-service.ts';
 import { allow, IAM, type Partners, startPartners, trust } from './partners.ts';
 
@@ -218,7 +218,7 @@ test('an unfinished upload counts for its bucket', async () => {
 });
 
 test('an undeclared account that owns the key of an object is an outsider', async () => {
-  const { AccountId, AccessKey } = await callOperator<{
+  const { AccountId, AccessKey } = await callUnchecked<{
     AccountId: string;
     AccessKey: { AccessKeyId: string; SecretAccessKey: string };
   }>(firm.server.data, 'CreateAccount', { Name: 'supplier' });

@@ -1,6 +1,6 @@
 /** A running server with a firm under EU law, and a partner's account and an identity provider under US law. */
 import assert from 'node:assert/strict';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../src/cli/operator-client.ts';
 import type { ListedAccess } from '../../src/operator/custody/list-access.ts';
 import { type S3Options, s3Caller } from '../s3/s3-raw.ts';
 import { anyCaller, credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
@@ -42,7 +42,7 @@ export async function startPartners() {
   ]);
   const [call, s3] = [anyCaller(server), s3Caller(server)];
   const must = async (...request: Parameters<typeof call>) => succeeded(await call(...request));
-  const { AccountId, AccessKey } = await callOperator<{
+  const { AccountId, AccessKey } = await callUnchecked<{
     AccountId: string;
     AccessKey: { AccessKeyId: string; SecretAccessKey: string };
   }>(server.data, 'CreateAccount', { Name: 'partner' });
@@ -57,7 +57,7 @@ export async function startPartners() {
   );
   await must('iam:CreateOpenIDConnectProvider', { Url: `https://${provider}`, ClientIDList: ['lockholm'] });
   const ask = (Who: string, Subject: string) =>
-    callOperator<Record<'Ability' | 'Answer' | 'Because', string> & { Notes: string[] }>(
+    callUnchecked<Record<'Ability' | 'Answer' | 'Because', string> & { Notes: string[] }>(
       server.data,
       'AskCustody',
       {
@@ -86,7 +86,7 @@ export async function startPartners() {
       return Answer.split(/[,:]/, 1)[0];
     },
     whoCan: async (Action: string, Subject: string) =>
-      (await callOperator<ListedAccess>(server.data, 'ListAccess', { Action, Subject })).Access,
+      (await callUnchecked<ListedAccess>(server.data, 'ListAccess', { Action, Subject })).Access,
     async role(RoleName: string, trusts: object, ...statements: readonly object[]) {
       await must('iam:CreateRole', { RoleName, AssumeRolePolicyDocument: policyOf(trusts) });
       if (statements.length > 0) await setPolicy(RoleName, ...statements);

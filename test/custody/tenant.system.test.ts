@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { usersOf } from '../../src/cli/audit/who.ts';
 import { registerCustody } from '../../src/cli/custody.ts';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../src/cli/operator-client.ts';
 import { reportPage } from '../../src/custody/html/page.ts';
 import { answerRows } from '../../src/custody/report/answer-rows.ts';
 import { overviewOf } from '../../src/custody/report/overview.ts';
@@ -90,7 +90,7 @@ before(async () => {
     facts.map((fact) => ({ ...fact, 'declared-by': 'A', 'declared-at': '2026-11-24' })),
   );
   for (const [Name, AccountId] of Object.entries(ids)) {
-    const { AccessKey } = await callOperator<{
+    const { AccessKey } = await callUnchecked<{
       AccessKey: Record<'AccessKeyId' | 'SecretAccessKey', string>;
     }>(server.data, 'CreateAccount', { Name, AccountId });
     credentials.set(Name, { accessKeyId: AccessKey.AccessKeyId, secretAccessKey: AccessKey.SecretAccessKey });
@@ -274,7 +274,7 @@ test('every printed name is accepted as input', async () => {
     ],
   ]);
   for (const Actor of names)
-    await callOperator(server.data, 'ExplainCustody', { Actor, Subject: shortName(shared) });
+    await callUnchecked(server.data, 'ExplainCustody', { Actor, Subject: shortName(shared) });
   assert.notDeepEqual(await usersOf({ data: server.data, key: shortName(shared) }), []);
   for (const [action, subject] of [
     ['kms:Decrypt', shortName(shared)],

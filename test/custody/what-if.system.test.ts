@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../src/cli/operator-client.ts';
 import type { Reader, WhatIf } from '../../src/core/shapes/lockholm.ts';
 import type { CustodyInput, CustodyOperation, CustodyOutput } from '../../src/services/lockholm/index.ts';
 import { temporaryFolder } from '../operator/node.ts';
@@ -53,7 +53,7 @@ before(async () => {
   await user.join(id, hsm);
   inStore = await keyInStore(server, user, id, hsm);
   plain = await createKey();
-  const { AccessKey } = await callOperator<{ AccessKey: Record<'AccessKeyId' | 'SecretAccessKey', string> }>(
+  const { AccessKey } = await callUnchecked<{ AccessKey: Record<'AccessKeyId' | 'SecretAccessKey', string> }>(
     server.data,
     'CreateAccount',
     { Name: 'rival', AccountId: RIVAL },

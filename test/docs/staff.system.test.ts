@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { ApiClient } from '../../src/cli/api-client.ts';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../src/cli/operator-client.ts';
 import * as kms from '../../src/core/shapes/kms.ts';
 import * as model from '../../src/core/shapes/lockholm.ts';
 import { root } from '../clients/environment.ts';
@@ -50,13 +50,13 @@ const clientOf = ({ AccessKeyId: accessKeyId, SecretAccessKey: secretAccessKey }
     credentials: { accessKeyId, secretAccessKey },
     ca: undefined,
   });
-const { AccessKey } = await callOperator<{ AccessKey: Key }>(folder, 'CreateAccount', { Name: 'acme' });
-const other = await callOperator<{ AccessKey: Key }>(folder, 'CreateAccessKey', {
+const { AccessKey } = await callUnchecked<{ AccessKey: Key }>(folder, 'CreateAccount', { Name: 'acme' });
+const other = await callUnchecked<{ AccessKey: Key }>(folder, 'CreateAccessKey', {
   AccountId: '000000000000',
 });
 const reactivation = { AccessKeyId: other.AccessKey.AccessKeyId, Status: 'Active' };
 await establishCustodians(folder, { maxNoticeDelayDays: 30 });
-await callOperator(folder, 'UpdateAccessKey', { ...reactivation, Status: 'Inactive' });
+await callUnchecked(folder, 'UpdateAccessKey', { ...reactivation, Status: 'Inactive' });
 
 test('systemd accepts the units', () => {
   const { status, stderr } = spawnSync('systemd-analyze', ['verify', ...units], { encoding: 'utf8' });
@@ -117,7 +117,7 @@ test("a tenant's custody answer counts the quorum once its older access keys are
   assert.equal(Ability, 'yes');
   assert.doesNotMatch(Notes.join(), /unjustified/);
   for (const [id] of Notes.join().matchAll(/AKIA\w+/g))
-    await callOperator(folder, 'UpdateAccessKey', { AccessKeyId: id, Status: 'Inactive' });
+    await callUnchecked(folder, 'UpdateAccessKey', { AccessKeyId: id, Status: 'Inactive' });
   assert.equal((await ask()).Ability, 'with others');
   await acme.call(kms, 'CreateGrant', {
     KeyId: Subject,

@@ -17,7 +17,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { promisify } from 'node:util';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../src/cli/operator-client.ts';
 import { waitForArchive } from '../../src/cli/orders/archive.ts';
 import {
   connectToHost,
@@ -75,7 +75,7 @@ function clientOf(node: TestServer) {
   const reachable = { ...node, credentialsFile: path('credentials') };
   const send = anyCaller(reachable);
   const call = async (action: string, input: object) => succeeded(await send(action, input));
-  const operator = <T>(name: string, input = {}) => callOperator<T>(node.data, name, input);
+  const operator = <T>(name: string, input = {}) => callUnchecked<T>(node.data, name, input);
   const status = () => operator<Status>('GetStatus');
   return {
     node,

@@ -3,7 +3,7 @@ import { isBuiltin } from 'node:module';
 import { dirname, join } from 'node:path/posix';
 import { test } from 'node:test';
 import { forbiddenImport } from './import-direction.ts';
-import { importsOf, read, sourceFiles } from './source.ts';
+import { codeOnly, importsOf, read, sourceFiles } from './source.ts';
 
 const manifest: { dependencies: object; optionalDependencies?: object } = JSON.parse(read('package.json'));
 const shipped = Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies });
@@ -66,6 +66,13 @@ test('commands start without loading a service, except to check an init file', (
       assert.doesNotMatch(next, /^src\/services\/.*index\.ts$/, `${path} loads ${next}`);
       loaded.add(next);
     }
+});
+
+test('commands make unchecked calls only to draft a request and to run one', () => {
+  assert.deepEqual(
+    sourceFiles().filter((path) => /\bcallUnchecked\b/.test(codeOnly(read(path)))),
+    ['src/cli/custodians/request.ts', 'src/cli/operator-client.ts', 'src/cli/run.ts'],
+  );
 });
 
 test('the import order rule detects violations', () => {

@@ -11,7 +11,6 @@ import { after, before, mock, test } from 'node:test';
 import { setDefaultCACertificates } from 'node:tls';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { DAY_MS } from '../../src/core/clock.ts';
-import type { Status } from '../../src/operator/operations/get-status.ts';
 import { openLocalAuthority } from '../../src/operator/tls/local-authority.ts';
 import { partsOf } from '../chaos/processes.ts';
 import { type Reachable, readCredentials, root } from '../clients/environment.ts';
@@ -234,7 +233,7 @@ test('the metrics are valid, documented and without input of tenants, and every 
   await holds(
     'lockholm_call_errors_total{operation="DescribeKey",code="NotFoundException",fault="client"} == 1',
   );
-  const { AdminEndpoint } = await callOperator<Status>(server.data, 'GetStatus', {});
+  const { AdminEndpoint } = await callOperator(server.data, 'GetStatus', {});
   const input = await (await fetch(`${AdminEndpoint}/metrics`)).text();
   execFileSync('promtool', ['check', 'metrics'], { input });
   assert.doesNotMatch(input, /chosen|"000000000000|cluster-/);

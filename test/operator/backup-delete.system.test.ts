@@ -68,8 +68,7 @@ test('a symbolic link to a moved backup is not mistaken for the backup', async (
 });
 
 test('of concurrent requests for a backup one runs, and the others leave no record', async () => {
-  const count = async () =>
-    (await callOperator<{ Backups: unknown[] }>(server.data, 'ListBackups', {})).Backups.length;
+  const count = async () => (await callOperator(server.data, 'ListBackups', {})).Backups.length;
   const create = (name: string) =>
     callOperator(server.data, 'CreateBackup', { Path: join(folder.path, name) });
   const before = await count();

@@ -89,7 +89,7 @@ after(async () => {
   await folder.remove();
 });
 
-const status = (): Promise<Status> => callOperator<Status>(server.data, 'GetStatus', {});
+const status = (): Promise<Status> => callOperator(server.data, 'GetStatus', {});
 const health = async (): Promise<unknown> =>
   ((await (await fetch(`${server.endpoint}/healthz`)).json()) as { status: unknown }).status;
 

@@ -13,7 +13,7 @@ import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { after, test } from 'node:test';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../src/cli/operator-client.ts';
 import { findOperatorSocket, placeOperatorSocket } from '../../src/operator/socket.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-socket-'));
@@ -41,7 +41,7 @@ const folderNamed = (name: string): string => {
   mkdirSync(path, { recursive: true, mode: 0o700 });
   return path;
 };
-const answered = async (data: string) => (await callOperator<{ name: string }>(data, 'X', {})).name;
+const answered = async (data: string) => (await callUnchecked<{ name: string }>(data, 'X', {})).name;
 
 test('the socket is accessible only to its owner, and is removed when the server stops', async () => {
   const data = folderNamed('plain');
@@ -119,8 +119,8 @@ test('a call times out if the server is silent, but not if it sends heartbeats',
     });
   const removeSlow = await placeOperatorSocket(data, slow);
   const [answer] = await Promise.all([
-    callOperator<{ name: string }>(data, 'Work', {}, 1_500),
-    assert.rejects(callOperator(data, 'Hang', {}, 200), {
+    callUnchecked<{ name: string }>(data, 'Work', {}, 1_500),
+    assert.rejects(callUnchecked(data, 'Hang', {}, 200), {
       message: /has not responded for 0.2 seconds.*try again/,
     }),
   ]);
@@ -129,13 +129,13 @@ test('a call times out if the server is silent, but not if it sends heartbeats',
 });
 
 test('commands say what to do when there is no server', async () => {
-  await assert.rejects(callOperator(join(folder, 'none'), 'X', {}), {
+  await assert.rejects(callUnchecked(join(folder, 'none'), 'X', {}), {
     message: /no data folder .*none.*--data/,
   });
   const data = folderNamed('idle');
-  await assert.rejects(callOperator(data, 'X', {}), { message: /No server runs.*lockholm serve --data/ });
+  await assert.rejects(callUnchecked(data, 'X', {}), { message: /No server runs.*lockholm serve --data/ });
   const removed = await placeOperatorSocket(data, listen('gone'));
   servers.pop()?.close();
-  await assert.rejects(callOperator(data, 'X', {}), { message: /No server runs/ });
+  await assert.rejects(callUnchecked(data, 'X', {}), { message: /No server runs/ });
   await removed();
 });

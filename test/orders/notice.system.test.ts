@@ -84,7 +84,7 @@ test('the rules cannot deny the possibility of a delay that is pending', async (
 
 test('no view of the tenant changes, even after a restart beyond the first date', async () => {
   assert.deepEqual(await tenantView(), before);
-  const { AdminEndpoint } = await callOperator<{ AdminEndpoint: string }>(data, 'GetStatus', {});
+  const { AdminEndpoint } = await callOperator(data, 'GetStatus', {});
   const metrics = await (await fetch(`${AdminEndpoint}/metrics`)).text();
   assert.deepEqual([...new Set(metrics.match(/\w*Order\w*/g))], ['ListOrders']);
   await stage.restart(STEP_MS);

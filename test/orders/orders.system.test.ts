@@ -4,7 +4,7 @@ import { appendFileSync, mkdirSync, readdirSync, readFileSync, statSync, writeFi
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { after, test } from 'node:test';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../src/cli/operator-client.ts';
 import { describeOrder } from '../../src/cli/orders/show.ts';
 import { FIRST_ACCOUNT } from '../../src/core/ids.ts';
 import { MIB } from '../../src/core/lru-cache.ts';
@@ -24,7 +24,7 @@ await requirePrograms('age', 'tar');
 const stage = await openStage();
 after(stage.close);
 const { data, s3, call, open, produce, results, newKey } = stage;
-const { AccessKey: created } = await callOperator<{
+const { AccessKey: created } = await callUnchecked<{
   AccessKey: Record<'AccessKeyId' | 'SecretAccessKey', string>;
 }>(data, 'CreateAccount', {
   Name: 'other',
@@ -92,9 +92,9 @@ test('bad terms are refused with their reason', async () => {
 
 test('an order needs approval, and a rejection voids the approval', async () => {
   const order = await open(['s3://mail']);
-  await assert.rejects(callOperator(data, 'ProduceOrder', order), /cannot do this alone/);
+  await assert.rejects(callUnchecked(data, 'ProduceOrder', order), /cannot do this alone/);
   const request = await approvedRequest(data, 'ProduceOrder', order);
-  await callOperator(data, 'RejectOrder', { ...order, Reason: 'too wide' });
+  await callUnchecked(data, 'RejectOrder', { ...order, Reason: 'too wide' });
   await assert.rejects(runFile(data, request), /already rejected/);
 });
 
@@ -252,7 +252,7 @@ test('a list that was changed in the database is not produced, and the order can
   using database = new DatabaseSync(storePath(data), { timeout: 10_000 });
   database.prepare('DELETE FROM row WHERE id = ?').run(`${order.OrderId}/000001`);
   await assert.rejects(produce(order), /not the one that was approved/);
-  await callOperator(data, 'RejectOrder', { ...order, Reason: 'the list is damaged' });
+  await callUnchecked(data, 'RejectOrder', { ...order, Reason: 'the list is damaged' });
   assert.ok((await describeOrder(data, order.OrderId)).Noticed);
 });
 
@@ -271,7 +271,7 @@ test('a restore does not run an approved order again, and the tenant learns what
     ['init', at('repository')],
   ])
     assert.equal((await lockholm(['backup', ...args])).stderr.match(/^lockholm:.*/m), null);
-  await callOperator(data, 'RejectOrder', { ...order, Reason: "the recipient is not the court's" });
+  await callUnchecked(data, 'RejectOrder', { ...order, Reason: "the recipient is not the court's" });
   const restored = await startServer({
     data: copy,
     args: ['--seal', join(data, 'seal'), '--backup', at('repository')],

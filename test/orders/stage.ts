@@ -6,7 +6,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../src/cli/operator-client.ts';
 import { waitForArchive } from '../../src/cli/orders/archive.ts';
 import { FIRST_ACCOUNT } from '../../src/core/ids.ts';
 import type { LogEvent } from '../../src/core/shapes/lockholm.ts';
@@ -78,12 +78,12 @@ export async function openStage() {
     newKey: async (input = {}, options: S3Options = {}): Promise<string> =>
       (await call('kms:CreateKey', input, options)).KeyMetadata.Arn,
     open: (Scope: readonly string[], more = {}) =>
-      callOperator<{ OrderId: string }>(data, 'OpenOrder', {
+      callUnchecked<{ OrderId: string }>(data, 'OpenOrder', {
         ...{ AccountId: FIRST_ACCOUNT, Authority: 'Example Court', Law: 'US', Basis: 'a warrant' },
         ...{ DocumentHash: '0'.repeat(64), Recipient, Scope, ...more },
       }),
     results: async (order: object) =>
-      (await callOperator<{ Items: ItemDescription[] }>(data, 'ListOrderItems', order)).Items.map(
+      (await callUnchecked<{ Items: ItemDescription[] }>(data, 'ListOrderItems', order)).Items.map(
         ({ Result }) => Result,
       ),
     async produce(order: { OrderId: string }) {

@@ -5,7 +5,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { callOperator } from '../../src/cli/operator-client.ts';
-import type { EnforcedPolicies } from '../../src/services/kms/operator/enforce-policies.ts';
 import { waitFor } from '../support/cloudhsm.ts';
 import { folderOnly, startServer } from '../support/server.ts';
 import { pattern } from './object-file.ts';
@@ -49,7 +48,7 @@ test('objects that an earlier Lockholm stored are read, and can be replaced', fo
   // It is unknown whether the encryption of such a bucket was put, so a copy without changes is accepted.
   await expectPut(s3, '/before/small', '', { 'x-amz-copy-source': 'before/small' });
   // Policies bind no root user in a folder of before, until the operator says so.
-  const enforce = () => callOperator<EnforcedPolicies>(data, 'EnforcePolicies', {});
+  const enforce = () => callOperator(data, 'EnforcePolicies', {});
   assert.deepEqual(await enforce(), { Enforced: true, WereEnforced: false, Refusing: [] });
   assert.equal((await enforce()).WereEnforced, true);
   assert.equal((await s3('GET', '/before/small-kms')).status, 200);

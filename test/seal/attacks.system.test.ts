@@ -6,7 +6,7 @@ import { ArchiveWriter, openArchive } from '../../src/backup/repository/archive.
 import { folderRepository } from '../../src/backup/repository/folder.ts';
 import type { Point } from '../../src/backup/repository/point.ts';
 import { listNumbered, pointName } from '../../src/backup/repository/repository.ts';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../src/cli/operator-client.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
 import { ServerSeal } from '../../src/seal/supervisor/server-seal.ts';
 import { type Site, startSite, until } from '../backup/site.ts';
@@ -33,7 +33,7 @@ async function successorOf(t: TestContext, site: Site) {
   await site.restore('successor');
   const server = await site.start('successor', 'repo', { args: ['--seal', site.path('own-seal')] });
   t.after(() => server.stop());
-  return { ...server, promote: () => callOperator(server.data, 'PromoteServer', { UpToDate: true }) };
+  return { ...server, promote: () => callUnchecked(server.data, 'PromoteServer', { UpToDate: true }) };
 }
 
 const refusesToStart = (site: Site) =>
@@ -48,7 +48,7 @@ test('a replaced server stops, although its successor has rotated the seal, but 
   await site.server().stop();
   const successor = await successorOf(t, site);
   for (const [name, input] of Object.entries({ RotateSeal: {}, AddSealSlot: { Kind: 'file' } }))
-    await assert.rejects(callOperator(successor.data, name, input), /restored copy.*promote/s);
+    await assert.rejects(callUnchecked(successor.data, name, input), /restored copy.*promote/s);
 
   const repository = folderRepository(site.path('repo'));
   const head = await openArchive<Point>(repository, (await listNumbered(repository, 'points')).at(-1) ?? '');
@@ -61,9 +61,9 @@ test('a replaced server stops, although its successor has rotated the seal, but 
   await repository.remove(name);
 
   await successor.promote();
-  await callOperator(successor.data, 'RotateSeal', {});
+  await callUnchecked(successor.data, 'RotateSeal', {});
   await rotated(successor.data);
-  await callOperator(successor.data, 'PruneBackup', {});
+  await callUnchecked(successor.data, 'PruneBackup', {});
   await successor.stop();
   await refusesToStart(site);
 });

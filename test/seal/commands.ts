@@ -28,7 +28,7 @@ export async function shareOf(name: string, { Slots }: SealState): Promise<strin
 /** Waits until a server answers on the folder with such a state. */
 export async function sealWhen(data: string, holds: (state: SealState) => unknown): Promise<SealState> {
   for (; ; await delay(50)) {
-    const state = await callOperator<SealState>(data, 'DescribeSeal', {}).catch(() => undefined);
+    const state = await callOperator(data, 'DescribeSeal', {}).catch(() => undefined);
     if (state !== undefined && holds(state)) return state;
   }
 }

@@ -19,7 +19,7 @@ import {
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../src/cli/operator-client.ts';
 import { until } from '../backup/site.ts';
 import { root } from '../clients/environment.ts';
 import { anyCaller, succeeded } from '../support/any-service.ts';
@@ -75,7 +75,7 @@ async function startSealed(
     data,
     keyId,
     configure,
-    operator: (name: string, input = {}) => callOperator(data, name, input),
+    operator: (name: string, input = {}) => callUnchecked(data, name, input),
     async shell(script: string): Promise<string> {
       const { code, stdout, stderr } = await runShell(`${lockholmFunction}\n${script}`, { cwd: folder, env });
       assert.equal(code, 0, stderr);

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { after, type TestContext, test } from 'node:test';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../src/cli/operator-client.ts';
 import { encryptToRecipient } from '../../src/core/age.ts';
 import { lockholm } from '../support/command-line.ts';
 import { requirePrograms } from '../support/programs.ts';
@@ -81,16 +81,16 @@ test('custodians unseal through the proxy of the staff, which can do nothing els
   const proxied = ['/lib/systemd/systemd-socket-proxyd', join(data, 'operator.sock')];
   const proxy = spawn('systemd-socket-activate', ['--listen', join(staff, 'operator.sock'), ...proxied]);
   t.after(() => proxy.kill());
-  await callOperator(data, 'AddSealSlot', twoOfThree);
+  await callUnchecked(data, 'AddSealSlot', twoOfThree);
   await sendShares(staff, 'ana', 'ben');
-  await callOperator(staff, 'RemoveSealSlot', { Id: 'file' });
+  await callUnchecked(staff, 'RemoveSealSlot', { Id: 'file' });
   await first.stop();
 
   const starting = startServer({ data });
   t.after(async () => (await starting).stop());
   await sealWhen(staff, ({ Sealed }) => Sealed);
   for (const name of ['AddSealSlot', 'RotateSeal', 'CreateAccessKey'])
-    await assert.rejects(callOperator(staff, name, { Kind: 'file' }), { code: 'SealedException' });
+    await assert.rejects(callUnchecked(staff, name, { Kind: 'file' }), { code: 'SealedException' });
   await sendShares(staff, 'cho');
   const { stdout, stderr } = await lockholm(['unseal', '--data', staff, '--identity', identity]);
   assert.match(stdout, /The seal is open/, stderr);

@@ -15,7 +15,6 @@ import { systemClock } from '../../src/core/clock.ts';
 import { FIRST_ACCOUNT as AccountId } from '../../src/core/ids.ts';
 import { JsonLog } from '../../src/core/log.ts';
 import { loadSeal, openByFile } from '../../src/engine/seal/file.ts';
-import type { Status } from '../../src/operator/operations/get-status.ts';
 import type { Term } from '../../src/platform/jobs/leader.ts';
 import { openStoreAndJournal } from '../../src/server/front/store-and-journal.ts';
 import { LiveSettings } from '../../src/settings/live.ts';
@@ -54,7 +53,7 @@ const [a, b] = cluster.nodes as [TestServer, TestServer];
 const { credentials } = cluster;
 const api = (node: TestServer) => apiOf(node, credentials);
 const kms = ({ endpoint }: TestServer) => new KMS({ endpoint, region: REGION, credentials, maxAttempts: 1 });
-const status = ({ data }: TestServer) => callOperator<Status>(data, 'GetStatus', {});
+const status = ({ data }: TestServer) => callOperator(data, 'GetStatus', {});
 const stateOf = async (node: TestServer) => (await status(node)).Nodes?.find(({ IsThis }) => IsThis)?.State;
 const problemsOf = async (node: TestServer) => (await status(node)).Problems.map(({ Kind }) => Kind);
 const admin = async (node: TestServer, path: string) => fetch(`${(await status(node)).AdminEndpoint}${path}`);
@@ -171,12 +170,7 @@ test('a frozen leader is replaced, its job is finished, and it follows after the
   const { leader, follower } = await roles();
   const KeyId = (await kms(follower).createKey({})).KeyMetadata?.KeyId;
   const { CiphertextBlob } = await kms(leader).encrypt({ KeyId, Plaintext });
-  const domain = () =>
-    callOperator<{ Epoch: number; Keys: unknown[]; Rotation?: { Phase: string } }>(
-      follower.data,
-      'DescribeDomain',
-      {},
-    );
+  const domain = () => callOperator(follower.data, 'DescribeDomain', {});
   const before = await domain();
   await callOperator(follower.data, 'RotateDomainKey', {});
   // The leader now waits for 15 seconds, and would then retire the old key.
@@ -233,12 +227,12 @@ test('a node with other settings obeys the shared ones until a reload, which hol
   const other = await cluster.add({ args: ['--config', config] });
   const KeyArn = (await kms(other).createKey({})).KeyMetadata?.Arn ?? '';
   assert.ok((await problemsOf(other)).includes('SettingsDiffer'));
-  const { Changed } = await callOperator<{ Changed: string[] }>(other.data, 'ReloadSettings', {});
+  const { Changed } = await callOperator(other.data, 'ReloadSettings', {});
   assert.deepEqual(Changed, ['key-quota', 'facts']);
   await assert.rejects(kms(a).createKey({}), { name: 'LimitExceededException' });
   assert.ok(!(await problemsOf(other)).includes('SettingsDiffer'));
   assert.ok((await problemsOf(a)).includes('SettingsDiffer'));
-  const { Report } = await callOperator<{ Report: string }>(b.data, 'ReportCustody', { Subject: KeyArn });
+  const { Report } = await callOperator(b.data, 'ReportCustody', { Subject: KeyArn });
   assert.match(Report, /retention\(database, 30\)/);
   assert.match(Report, /database-provider/);
   assert.equal(JSON.parse(Report).declaredBefore.length, 1);
@@ -315,7 +309,7 @@ test('an approval is spent once, and any node exports and discards the archive o
   const runs = await Promise.allSettled([a, b].map(({ data }) => runFile(data, request)));
   assert.deepEqual(runs.map(({ status }) => status).sort(), ['fulfilled', 'rejected']);
 
-  const order = await callOperator<{ OrderId: string }>(follower.data, 'OpenOrder', {
+  const order = await callOperator(follower.data, 'OpenOrder', {
     ...{ AccountId, Authority: 'Example Court', Law: 'US', Basis: 'a warrant' },
     ...{ DocumentHash: '0'.repeat(64), Recipient, Scope: ['s3://papers/'] },
   });

@@ -7,7 +7,6 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { KMS } from '@aws-sdk/client-kms';
 import { callOperator } from '../../src/cli/operator-client.ts';
-import type { Status } from '../../src/operator/operations/get-status.ts';
 import { until } from '../backup/site.ts';
 import { lockholm } from '../support/command-line.ts';
 import { startNodes } from '../support/nodes.ts';
@@ -32,7 +31,7 @@ after(async () => {
 const [server] = cluster.nodes as [TestServer];
 const { endpoint } = server;
 const folders = [server.data, join(server.data, 'nodes', '2')];
-const statusOf = (data: string) => callOperator<Status>(data, 'GetStatus', {});
+const statusOf = (data: string) => callOperator(data, 'GetStatus', {});
 const fronts = () => processesOf(server.pid, 'server/front');
 
 /** Makes calls on so many new connections that each node gets some. */

@@ -9,8 +9,6 @@ import { KMS } from '@aws-sdk/client-kms';
 import { initRepository } from '../../src/backup/repository/folder.ts';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { FIRST_ACCOUNT as AccountId } from '../../src/core/ids.ts';
-import type { Status } from '../../src/operator/operations/get-status.ts';
-import type { SealState } from '../../src/seal/state.ts';
 import { until } from '../backup/site.ts';
 import { lockholm } from '../support/command-line.ts';
 import { establishCustodians, runApproved } from '../support/custodians.ts';
@@ -55,7 +53,7 @@ const [a, b] = [await start('a', ...common), await start('b', ...common, '--conf
 const kms = ({ endpoint }: TestServer) =>
   new KMS({ endpoint, region: 'us-east-1', credentials, maxAttempts: 1 });
 const problemsOf = async ({ data }: TestServer) =>
-  (await callOperator<Status>(data, 'GetStatus', {})).Problems.map(({ Kind }) => Kind);
+  (await callOperator(data, 'GetStatus', {})).Problems.map(({ Kind }) => Kind);
 async function reloadB(settings: string): Promise<void> {
   writeFileSync(path('b.yaml'), SEAL_COMMAND + settings);
   await callOperator(b.data, 'ReloadSettings', {});
@@ -109,7 +107,7 @@ test('changed slots take effect only on a node that starts with the new file', a
     Plaintext: Buffer.from('kept'),
   });
   const slotsOf = async ({ data }: TestServer) =>
-    (await callOperator<SealState>(data, 'DescribeSeal', {})).Slots.map(({ Id }) => Id).sort();
+    (await callOperator(data, 'DescribeSeal', {})).Slots.map(({ Id }) => Id).sort();
   const restartWithNext = async (node: TestServer, seal: string) => {
     copyFileSync(join(node.data, 'next-seal'), path(seal));
     await node.stop();

@@ -10,7 +10,6 @@ import { KMS } from '@aws-sdk/client-kms';
 import { S3 } from '@aws-sdk/client-s3';
 import { AwsClient } from 'aws4fetch';
 import { callOperator } from '../../src/cli/operator-client.ts';
-import type { Status } from '../../src/operator/operations/get-status.ts';
 import { lockholm } from '../support/command-line.ts';
 import { startNodes } from '../support/nodes.ts';
 import { POSTGRES_PASSWORD, sql, startPostgres } from '../support/postgres.ts';
@@ -93,7 +92,7 @@ test('a node never creates a seal, and refuses another one', async () => {
 });
 
 test('without the database, calls get 503 and readiness fails, until it is back', async () => {
-  const admin = (await callOperator<Status>(a.data, 'GetStatus', {})).AdminEndpoint;
+  const admin = (await callOperator(a.data, 'GetStatus', {})).AdminEndpoint;
   const run = (...args: readonly string[]) => lockholm([...args, '--data', a.data]);
   const { stdout } = await run('status');
   assert.match(stdout, /^database +postgres:\S+\n.* free of 1\.0 TiB \(store-size\)$/m);

@@ -195,7 +195,7 @@ test('the custody report includes every resource that is encrypted under a KMS k
   let reports = '';
   let After: string | undefined;
   do {
-    const page = await callOperator<{ Report: string; Next?: string }>(server.data, 'ReportCustody', {
+    const page = await callOperator(server.data, 'ReportCustody', {
       After,
     });
     reports += page.Report;

@@ -1,6 +1,6 @@
 /** Custodians for tests. They sign in this process, in the format of `ssh-keygen -Y sign`. */
 import { generateKeyPairSync, hash, type KeyObject, sign } from 'node:crypto';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../src/cli/operator-client.ts';
 import { type SignedFile, signedText } from '../../src/operator/custodians/documents.ts';
 import {
   coveredActions,
@@ -68,17 +68,17 @@ export async function draft(
   Requester = 'ana',
 ): Promise<SignedFile> {
   const input = { Input, Requester, Reason: 'a test' };
-  return JSON.parse((await callOperator<{ Request: string }>(data, `Request${operation}`, input)).Request);
+  return JSON.parse((await callUnchecked<{ Request: string }>(data, `Request${operation}`, input)).Request);
 }
 
 /** Sends a request or a finding, as `lockholm run` does. */
 export const runFile = <Output>(data: string, file: SignedFile): Promise<Output> =>
   file.finding === undefined
-    ? callOperator(data, file.statement.operation, {
+    ? callUnchecked(data, file.statement.operation, {
         ...file.statement.input,
         Approval: JSON.stringify(file),
       })
-    : callOperator(data, 'ReviewAction', { Finding: JSON.stringify(file) });
+    : callUnchecked(data, 'ReviewAction', { Finding: JSON.stringify(file) });
 
 /** Returns a request by ana with the approvals that `testRules` ask for. */
 export async function approvedRequest(data: string, operation: string, input: object): Promise<SignedFile> {

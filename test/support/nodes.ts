@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../src/cli/operator-client.ts';
 import { createSealFile } from '../../src/engine/seal/file.ts';
 import { type ServerOptions, startProcess, type TestServer } from './server.ts';
 
@@ -57,7 +57,7 @@ export async function startNodes(url: string, count: number, common: ServerOptio
 
 /** Creates a root access key of the first account, over the operator's socket in `data`. */
 export async function createRootKey(data: string): Promise<TestNodes['credentials']> {
-  const { AccessKey } = await callOperator<{ AccessKey: Record<'AccessKeyId' | 'SecretAccessKey', string> }>(
+  const { AccessKey } = await callUnchecked<{ AccessKey: Record<'AccessKeyId' | 'SecretAccessKey', string> }>(
     data,
     'CreateAccessKey',
     { AccountId: '000000000000' },

@@ -6,7 +6,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callUnchecked } from '../../src/cli/operator-client.ts';
 import { assertDefined, parseRegion } from '../../src/core/ids.ts';
 import { JsonLog } from '../../src/core/log.ts';
 import type { Declared } from '../../src/custody/declarations.ts';
@@ -136,7 +136,7 @@ export async function startOperator(options: TestOperatorOptions = {}): Promise<
     events: { journal, encodeEvent, journalled, clock, region },
     clock,
     runner,
-    call: (operation, input = {}) => callOperator(data, operation, input),
+    call: (operation, input = {}) => callUnchecked(data, operation, input),
     async journalled() {
       const found: string[] = [];
       for await (const { envelope, body } of journal.read(0))

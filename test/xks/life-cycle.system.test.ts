@@ -50,7 +50,7 @@ const plaintext = randomBytes(4300).toString('base64');
 const sealed = await call('/keys/aws/encrypt', { plaintext });
 
 test('the metrics count calls of the proxy, and the key lists it as a dependent', async () => {
-  const { AdminEndpoint } = await callOperator<{ AdminEndpoint: string }>(data, 'GetStatus', {});
+  const { AdminEndpoint } = await callOperator(data, 'GetStatus', {});
   const metrics = await (await fetch(`${AdminEndpoint}/metrics`)).text();
   assert.match(metrics, /duration_seconds_count\{service="kms-xks-proxy",operation="Encrypt"\} 1/);
   const { Dependents } = await json('lockholm:ListKeyDependents', { KeyArn });

@@ -116,7 +116,7 @@ test('the custody report counts the provider while it can call, and what it has 
   await encrypt();
   await json('kms:DisableKey', { KeyId });
   assert.equal(await ability('xks-provider'), 'not known');
-  const { Report } = await callOperator<{ Report: string }>(server.data, 'ReportCustody', { Subject: KeyId });
+  const { Report } = await callOperator(server.data, 'ReportCustody', { Subject: KeyId });
   assert.match(Report, /never has the key.*may have kept the data keys/s);
   await json('kms:EnableKey', { KeyId });
 });

@@ -5,7 +5,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { readJournal } from '../../src/cli/audit/journal.ts';
 import { callOperator } from '../../src/cli/operator-client.ts';
-import type { Status } from '../../src/operator/operations/get-status.ts';
 import { parseEnvelope } from '../../src/platform/audit/entry.ts';
 import type { Client } from './client.ts';
 import { prepareWorkloads, type Register, type Reply, type Round, type Workload } from './workloads.ts';
@@ -54,7 +53,7 @@ export async function until<T>(
 /** Returns the data folder of the node that leads, if it is among these. */
 export async function findLeader(folders: readonly string[]): Promise<string | undefined> {
   for (const data of folders) {
-    const status = await callOperator<Status>(data, 'GetStatus', {}).catch(() => undefined);
+    const status = await callOperator(data, 'GetStatus', {}).catch(() => undefined);
     if (status?.Nodes?.find(({ IsThis }) => IsThis)?.State === 'leader') return data;
   }
   return undefined;

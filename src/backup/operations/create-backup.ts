@@ -1,5 +1,5 @@
 import { ServiceError, validationError } from '../../core/errors.ts';
-import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { structure, text } from '../../platform/service/operator/shapes.ts';
 import { BackupError } from '../errors.ts';
 import { backupTable } from '../record.ts';
@@ -8,7 +8,7 @@ import type { BackupParts } from '../status.ts';
 const path = { type: 'string', min: 1, max: 4096 } as const;
 
 /** Begins a lone snapshot, which is written in the background. DescribeBackup returns its progress. */
-export const createBackup = ({ lone }: BackupParts): OperatorOperation =>
+export const createBackup = ({ lone }: BackupParts) =>
   operatorOperation({
     name: 'CreateBackup',
     input: structure({
@@ -36,3 +36,7 @@ export const createBackup = ({ lone }: BackupParts): OperatorOperation =>
       return { BackupId: record.id, Path: record.path };
     },
   });
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof createBackup> {}
+}

@@ -1,5 +1,5 @@
 import { validationError } from '../../core/errors.ts';
-import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { flag, isoTime, structure } from '../../platform/service/operator/shapes.ts';
 import { BackupError } from '../errors.ts';
 import { type BackupRecord, backupTable } from '../record.ts';
@@ -8,7 +8,7 @@ import type { BackupParts } from '../status.ts';
 import { backupId, backupShape, requireBackup, shownBackup } from './describe-backup.ts';
 
 /** Deletes a backup's files but keeps its record, because the custody report needs to list what it contained. */
-export const deleteBackup = ({ rows, path, continuous, suspension }: BackupParts): OperatorOperation =>
+export const deleteBackup = ({ rows, path, continuous, suspension }: BackupParts) =>
   operatorOperation({
     name: 'DeleteBackup',
     input: structure(
@@ -63,3 +63,7 @@ const removeFiles = (record: BackupRecord): Promise<void> =>
   removeBackup(record).catch((error: unknown) => {
     throw error instanceof BackupError ? validationError(error.message) : error;
   });
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof deleteBackup> {}
+}

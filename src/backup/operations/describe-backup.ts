@@ -1,6 +1,6 @@
 import { ServiceError } from '../../core/errors.ts';
 import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
-import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import {
   count,
   isoTime,
@@ -40,7 +40,7 @@ export const backupShape = structure(
 export const backupId = { type: 'string', pattern: '[0-9A-Za-z-]{1,64}' } as const;
 
 /** Returns the record of a backup, with its progress if it is running. */
-export const describeBackup = ({ lone, rows }: BackupParts): OperatorOperation =>
+export const describeBackup = ({ lone, rows }: BackupParts) =>
   operatorOperation({
     name: 'DescribeBackup',
     input: structure({ BackupId: backupId }),
@@ -88,4 +88,8 @@ export function shownBackup(record: BackupRecord, files: number | undefined): Ba
     ...(files !== undefined && { FilesCopied: files }),
     ...(deleted && { Deleted: isoTime(deleted.time), DeletedHow: deleted.how }),
   };
+}
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof describeBackup> {}
 }

@@ -1,11 +1,11 @@
-import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { listOf, structure } from '../../platform/service/operator/shapes.ts';
 import { listBackups as allBackups } from '../record.ts';
 import type { BackupParts } from '../status.ts';
 import { backupShape, shownBackup } from './describe-backup.ts';
 
 /** Lists every backup that was started, oldest first. It does not check whether the files still exist. */
-export const listBackups = ({ lone, rows }: BackupParts): OperatorOperation =>
+export const listBackups = ({ lone, rows }: BackupParts) =>
   operatorOperation({
     name: 'ListBackups',
     input: structure({}),
@@ -18,3 +18,7 @@ export const listBackups = ({ lone, rows }: BackupParts): OperatorOperation =>
       return { Backups: all.map(({ id, value }) => shownBackup(value, lone.progress(id))) };
     },
   });
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof listBackups> {}
+}

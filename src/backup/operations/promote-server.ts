@@ -1,7 +1,7 @@
 import { messageOf, validationError } from '../../core/errors.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
 import { joinChanges } from '../../platform/database/table.ts';
-import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { flag, isoTime, listOf, structure, text } from '../../platform/service/operator/shapes.ts';
 import { backupTable, getBackup } from '../record.ts';
 import { unknownBackupsId } from '../restore/finish.ts';
@@ -11,7 +11,7 @@ import type { BackupParts } from '../status.ts';
 import { resumption } from './resume-account.ts';
 
 /** Makes a restored server the real one. If it is interrupted, it can be called again. */
-export const promoteServer = (parts: BackupParts): OperatorOperation =>
+export const promoteServer = (parts: BackupParts) =>
   operatorOperation({
     name: 'PromoteServer',
     input: structure({
@@ -107,4 +107,8 @@ async function checkRepository(
     throw validationError(
       'Without --up-to-date the server needs a new repository: create one with lockholm backup init, and restart with --backup set to it.',
     );
+}
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof promoteServer> {}
 }

@@ -1,10 +1,10 @@
 import { messageOf, validationError } from '../../core/errors.ts';
-import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { isoTime, structure, text } from '../../platform/service/operator/shapes.ts';
 import type { BackupParts } from '../status.ts';
 
 /** Takes a snapshot, and removes everything before it from the repository. */
-export const pruneBackup = ({ continuous, suspension }: BackupParts): OperatorOperation =>
+export const pruneBackup = ({ continuous, suspension }: BackupParts) =>
   operatorOperation({
     name: 'PruneBackup',
     input: structure({}),
@@ -30,3 +30,7 @@ export const pruneBackup = ({ continuous, suspension }: BackupParts): OperatorOp
       return { OldestPoint: isoTime(oldest) };
     },
   });
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof pruneBackup> {}
+}

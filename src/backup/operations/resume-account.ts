@@ -5,7 +5,7 @@ import { accountTable } from '../../platform/auth/accounts.ts';
 import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { jobTable } from '../../platform/jobs/job-record.ts';
-import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import type { ValueOf } from '../../platform/service/operator/shapes.ts';
 import { accountId, flag, isoTime, listOf, structure, text } from '../../platform/service/operator/shapes.ts';
 import { bucketTable } from '../../services/s3/index.ts';
@@ -28,7 +28,7 @@ export function resumption(account: Stored<Account>): RowsChange {
 }
 
 /** Lets the credentials and timers of a restored account work again. */
-export const resumeAccount = ({ rows, suspension }: BackupParts): OperatorOperation =>
+export const resumeAccount = ({ rows, suspension }: BackupParts) =>
   operatorOperation({
     name: 'ResumeAccount',
     input: structure({ AccountId: accountId, DryRun: flag }, ['DryRun']),
@@ -84,4 +84,8 @@ async function* overdue(rows: Rows, account: string, now: number): AsyncGenerato
   for await (const { id, value } of scanAll(rows, bucketTable, ''))
     if (value.account === account && value.lifecycle?.rules.some(({ isEnabled }) => isEnabled))
       yield `the lifecycle rules of bucket ${id}`;
+}
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof resumeAccount> {}
 }

@@ -1,5 +1,4 @@
 import type { Command } from 'commander';
-import type { ListedAccessKeys } from '../../operator/accounts/list-access-keys.ts';
 import { parseAccountArgument } from '../id-arguments.ts';
 import { callOperator } from '../operator-client.ts';
 import { printJson, printTable } from '../output.ts';
@@ -17,7 +16,7 @@ export function registerList(accessKey: Command): void {
     .description('list access keys, without their secrets')
     .option('--account <account>', 'list only the keys of this account', parseAccountArgument);
   addServerOptions(command).action(async ({ data, json, account }: Options) => {
-    const listed = await callOperator<ListedAccessKeys>(data, 'ListAccessKeys', { AccountId: account });
+    const listed = await callOperator(data, 'ListAccessKeys', { AccountId: account });
     if (json) {
       printJson(listed);
       return;

@@ -1,5 +1,4 @@
 import type { Command } from 'commander';
-import type { UpdatedAccessKey } from '../../operator/accounts/update-access-key.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
@@ -16,7 +15,7 @@ export function registerRename(accessKey: Command): void {
     .argument('<access-key>', 'its id: AKIA...')
     .argument('<name>', 'the new name, such as the application that uses the key');
   addServerOptions(command).action(async (AccessKeyId: string, Name: string, { data, json }: Options) => {
-    const updated = await callOperator<UpdatedAccessKey>(data, 'UpdateAccessKey', { AccessKeyId, Name });
+    const updated = await callOperator(data, 'UpdateAccessKey', { AccessKeyId, Name });
     if (json) printJson(updated);
     else print(`${updated.AccessKeyId} of account ${updated.AccountId} is named ${updated.Name}.`);
   });

@@ -1,5 +1,4 @@
 import type { Command } from 'commander';
-import type { UpdatedAccessKey } from '../../operator/accounts/update-access-key.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
@@ -23,7 +22,7 @@ export function registerStatusChange(accessKey: Command, { name, status, descrip
   if (status === 'Active') withRequestOptions(command);
   addServerOptions(command).action(async (AccessKeyId: string, { data, json, ...options }: Options) => {
     if (await writeRequest(data, 'UpdateAccessKey', { AccessKeyId, Status: status }, options)) return;
-    const updated = await callOperator<UpdatedAccessKey>(data, 'UpdateAccessKey', {
+    const updated = await callOperator(data, 'UpdateAccessKey', {
       AccessKeyId,
       Status: status,
     });

@@ -1,11 +1,12 @@
 import type { Command } from 'commander';
+import { assertDefined } from '../../core/ids.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { parseAccountArgument } from '../id-arguments.ts';
 import { checkKeyOptions, deliverKey, type KeyOptions } from '../new-access-key.ts';
 import { callOperator } from '../operator-client.ts';
 import { addServerOptions } from '../program.ts';
 import { clientDefaults } from '../status.ts';
-import { addKeyOptions, type CreatedKey } from './key-options.ts';
+import { addKeyOptions } from './key-options.ts';
 
 interface Options extends KeyOptions, RequestOptions {
   readonly name?: string;
@@ -23,8 +24,9 @@ export function registerCreateAccessKey(account: Command): void {
       if (await writeRequest(options.data, 'CreateAccessKey', input, options)) return;
       const defaults = await clientDefaults(options.data);
       await checkKeyOptions(options, accountId);
-      const made = await callOperator<CreatedKey>(options.data, 'CreateAccessKey', input);
-      await deliverKey(options, { accountId, key: made.AccessKey, ...defaults }, made);
+      const made = await callOperator(options.data, 'CreateAccessKey', input);
+      const key = assertDefined(made.AccessKey, 'access key');
+      await deliverKey(options, { accountId, key, ...defaults }, made);
     },
   );
 }

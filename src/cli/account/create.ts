@@ -1,21 +1,17 @@
 import type { Command } from 'commander';
+import { assertDefined } from '../../core/ids.ts';
 import { newAccountId } from '../../platform/auth/accounts.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { checkKeyOptions, deliverKey, type KeyOptions } from '../new-access-key.ts';
 import { callOperator } from '../operator-client.ts';
 import { addServerOptions } from '../program.ts';
 import { clientDefaults } from '../status.ts';
-import { addKeyOptions, type CreatedKey, parseRecipient } from './key-options.ts';
+import { addKeyOptions, parseRecipient } from './key-options.ts';
 
 interface Options extends KeyOptions, RequestOptions {
   readonly name?: string;
   readonly id?: string;
   readonly recipient?: string;
-}
-interface Made extends CreatedKey {
-  readonly AccountId: string;
-  readonly Name: string;
-  readonly Administrator: CreatedKey & { readonly UserName: string };
 }
 
 export function registerCreate(account: Command): void {
@@ -45,9 +41,11 @@ export function registerCreate(account: Command): void {
         return;
       const defaults = await clientDefaults(options.data);
       await checkKeyOptions(options, id, true);
-      const made = await callOperator<Made>(options.data, 'CreateAccount', input);
-      const { AccountId: accountId, AccessKey: root, Administrator } = made;
-      await deliverKey(options, { accountId, key: Administrator.AccessKey, root, ...defaults }, made);
+      const made = await callOperator(options.data, 'CreateAccount', input);
+      // Only an approved request gets its keys in encrypted form.
+      const root = assertDefined(made.AccessKey, 'root access key');
+      const key = assertDefined(made.Administrator, 'administrator').AccessKey;
+      await deliverKey(options, { accountId: made.AccountId, key, root, ...defaults }, made);
     },
   );
 }

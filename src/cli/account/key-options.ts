@@ -1,11 +1,6 @@
 import { type Command, Option } from 'commander';
-import type { AccessKeySecret } from '../../operator/accounts/access-key-secret.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { parsePath } from '../path-argument.ts';
-
-export interface CreatedKey {
-  readonly AccessKey: AccessKeySecret;
-}
 
 /** Adds the options that choose the profile and the credentials file for a new access key. */
 export const addKeyOptions = (command: Command): Command =>

@@ -7,18 +7,11 @@ interface Options {
   readonly data: string;
   readonly json?: boolean;
 }
-interface Listed {
-  readonly Accounts: readonly {
-    readonly AccountId: string;
-    readonly Name: string;
-    readonly Created: string;
-  }[];
-}
 
 export function registerList(account: Command): void {
   const command = account.command('list').description('list all accounts');
   addServerOptions(command).action(async ({ data, json }: Options) => {
-    const listed = await callOperator<Listed>(data, 'ListAccounts', {});
+    const listed = await callOperator(data, 'ListAccounts', {});
     if (json) printJson(listed);
     else
       printTable(

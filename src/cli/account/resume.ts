@@ -27,7 +27,7 @@ export function registerResume(account: Command): void {
     .option('--yes', 'do not ask');
   addServerOptions(withRequestOptions(command)).action(
     async (AccountId: string, { data, json, yes, ...options }: Options) => {
-      const facts = await callOperator<ResumeFacts>(data, 'ResumeAccount', { AccountId, DryRun: true });
+      const facts = await callOperator(data, 'ResumeAccount', { AccountId, DryRun: true });
       const show = json || options.request ? printNotice : print;
       show(`Account ${AccountId} is as it was at ${facts.RestoredTo}.`);
       for await (const line of laterCalls(data, AccountId, facts)) show(printable(line));

@@ -10,7 +10,7 @@ export function registerCheckpoint(audit: Command): void {
     .command('checkpoint')
     .description('sign a checkpoint of the log now, and show the key that witnesses and tenants need');
   addServerOptions(command).action(async ({ data, json }: { data: string; json?: boolean }) => {
-    const checkpoint = await callOperator<CheckpointFacts>(data, 'CreateCheckpoint', {});
+    const checkpoint = await callOperator(data, 'CreateCheckpoint', {});
     if (json) return printJson(checkpoint);
     printFacts([
       ['origin', checkpoint.Origin],

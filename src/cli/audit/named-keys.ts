@@ -8,7 +8,6 @@ import { parseKeyId } from '../../core/ids.ts';
 import { abbreviatedKeyId, isStoredAt, normalizeSubject } from '../../custody/subject-name.ts';
 import type { JournalEntry } from '../../platform/audit/contract.ts';
 import { type Envelope, envelopeIncludes, parseBody, parseEnvelope } from '../../platform/audit/entry.ts';
-import type { FoundAliases } from '../../services/kms/operator/find-aliases.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { askServer } from '../operator-client.ts';
 import { readJournal } from './journal.ts';
@@ -37,7 +36,7 @@ export async function namedKeys(data: string, given: string): Promise<NamedKeys>
     const { errorCode, resources } = parseEnvelope(entry);
     isBucket = errorCode === undefined && resources.some((arn) => isStoredAt(arn, name));
   }
-  const found = await askServer<FoundAliases>(data, 'FindAliases');
+  const found = await askServer(data, 'FindAliases', {});
   for (const { Arn, KeyArn } of found?.Aliases ?? []) history.addCurrent(Arn, KeyArn);
   if (history.isKnown && isBucket)
     throw new Failure(`${name} is a bucket and an alias: write s3://${name} or alias/${name}.`);

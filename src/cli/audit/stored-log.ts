@@ -22,7 +22,7 @@ export async function openStoredLog(data: string): Promise<OpenedLog> {
   const read = (from: number) => readJournal(data, { from });
   const ask = await findNode(data);
   if (ask !== undefined) {
-    const { Record, Rules } = await callOperator<{ Record: string; Rules?: string }>(data, 'ReadTree', {});
+    const { Record, Rules } = await callOperator(data, 'ReadTree', {});
     const record: TreeRecord | undefined = JSON.parse(Record) ?? undefined;
     const firstRetained = async () => (await ask({ From: 0, To: 0 })).First;
     return {
@@ -62,7 +62,7 @@ function tilesOfNode(data: string, Prefix = ''): StoredLog['readTile'] {
   return async (Level, Index) => {
     const id = tileId(Prefix, Level, Index);
     if (pages.get(Level)?.[id] === undefined) {
-      const page = await callOperator<{ Tiles: Record<string, string> }>(data, 'ReadTiles', {
+      const page = await callOperator(data, 'ReadTiles', {
         Prefix,
         Level,
         Index,

@@ -2,7 +2,6 @@ import type { Command } from 'commander';
 import type { EventCount } from '../../core/shapes/lockholm.ts';
 import { PERSON_HELP } from '../../custody/person-name.ts';
 import { SUBJECT_HELP } from '../../custody/subject-name.ts';
-import type { ListedAccessKeys } from '../../operator/accounts/list-access-keys.ts';
 import { isOwnerCopy } from '../../platform/audit/contract.ts';
 import { parseEvent } from '../../platform/audit/entry.ts';
 import { summarize } from '../../platform/audit/event-summary.ts';
@@ -138,7 +137,7 @@ function count(calls: EventCount, users: Map<string, User>): void {
 
 /** Returns the names of access keys that have one. Without a server there are none. */
 async function keyNames(data: string): Promise<ReadonlyMap<string, string>> {
-  const listed = await askServer<ListedAccessKeys>(data, 'ListAccessKeys');
+  const listed = await askServer(data, 'ListAccessKeys', {});
   return new Map(
     (listed?.AccessKeys ?? []).flatMap(({ AccessKeyId, Name }) =>
       Name === undefined ? [] : [[AccessKeyId, Name]],

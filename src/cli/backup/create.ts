@@ -14,7 +14,6 @@ interface Options {
   readonly json?: boolean;
   readonly wait: boolean;
 }
-type Begun = Pick<BackupDescription, 'BackupId' | 'Path'>;
 
 const POLL_MS = 250;
 const POLL_MOST_MS = 5_000;
@@ -37,7 +36,7 @@ export function registerCreate(backup: Command): void {
         'made and can be restored, but something may be missing from it: standard error names it.',
     );
   addServerOptions(command).action(async (folder: string, { data, json, wait: waits }: Options) => {
-    const begun = await callOperator<Begun>(data, 'CreateBackup', { Path: resolve(folder) });
+    const begun = await callOperator(data, 'CreateBackup', { Path: resolve(folder) });
     if (!waits) return show(begun, json, `Backup ${begun.BackupId} is being written to ${begun.Path}.`);
     const done = await waitForBackup(data, begun.BackupId);
     if (done.Status === 'Failed')
@@ -59,7 +58,7 @@ async function waitForBackup(data: string, id: string): Promise<BackupDescriptio
   const line = progressLine();
   try {
     for (let pause = POLL_MS; ; pause = Math.min(pause * 1.5, POLL_MOST_MS)) {
-      const found = await callOperator<BackupDescription>(data, 'DescribeBackup', { BackupId: id });
+      const found = await callOperator(data, 'DescribeBackup', { BackupId: id });
       if (found.Status !== 'Running') return found;
       line.show(`${found.FilesCopied ?? 0} files copied`);
       await wait(pause);

@@ -1,5 +1,4 @@
 import type { Command } from 'commander';
-import type { BackupDescription } from '../../backup/operations/describe-backup.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
@@ -29,7 +28,7 @@ export function registerDelete(backup: Command): void {
           'Data that exists only in this backup will be lost. To remove its files: --yes. If it is gone already: --gone',
           EXIT_USAGE,
         );
-      const deleted = await callOperator<BackupDescription>(data, 'DeleteBackup', input);
+      const deleted = await callOperator(data, 'DeleteBackup', input);
       if (json) printJson(deleted);
       else
         print(

@@ -12,11 +12,7 @@ interface Options {
 export function registerList(backup: Command): void {
   const command = backup.command('list').description('list the backups that the server made, oldest first');
   addServerOptions(command).action(async ({ data, json }: Options) => {
-    const listed = await callOperator<{ readonly Backups: readonly BackupDescription[] }>(
-      data,
-      'ListBackups',
-      {},
-    );
+    const listed = await callOperator(data, 'ListBackups', {});
     if (json) return printJson(listed);
     if (listed.Backups.length === 0)
       return print('No backup was made. To set one up, see docs/operate/backup.md.');

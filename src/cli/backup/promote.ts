@@ -10,11 +10,6 @@ interface Options extends RequestOptions {
   readonly upToDate?: boolean;
 }
 
-interface Promoted {
-  readonly RestoredTo: string;
-  readonly SuspendedAccounts: readonly string[];
-}
-
 export function registerPromote(backup: Command): void {
   const command = backup
     .command('promote')
@@ -26,7 +21,7 @@ export function registerPromote(backup: Command): void {
   addServerOptions(withRequestOptions(command)).action(
     async ({ data, json, upToDate = false, ...options }: Options) => {
       if (await writeRequest(data, 'PromoteServer', { UpToDate: upToDate }, options)) return;
-      const promoted = await callOperator<Promoted>(data, 'PromoteServer', { UpToDate: upToDate });
+      const promoted = await callOperator(data, 'PromoteServer', { UpToDate: upToDate });
       if (json) return printJson(promoted);
       print(`This server continues from ${promoted.RestoredTo}.`);
       print(

@@ -21,12 +21,10 @@ export function registerPrune(backup: Command): void {
         () => line.show(`taking a snapshot and pruning: ${Math.round((Date.now() - began) / 1000)} s`),
         1000,
       );
-      const pruned = await callOperator<{ readonly OldestPoint: string }>(data, 'PruneBackup', {}).finally(
-        () => {
-          clearInterval(timer);
-          line.end();
-        },
-      );
+      const pruned = await callOperator(data, 'PruneBackup', {}).finally(() => {
+        clearInterval(timer);
+        line.end();
+      });
       if (json) printJson(pruned);
       else print(`The repository now begins at ${pruned.OldestPoint}.`);
     },

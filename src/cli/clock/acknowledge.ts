@@ -1,5 +1,4 @@
 import type { Command } from 'commander';
-import type { Status } from '../../operator/operations/get-status.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
@@ -19,7 +18,7 @@ export function registerAcknowledge(clock: Command): void {
     .description('confirm that the server’s clock is right, so that destructive jobs resume')
     .option('--yes', 'you compared the clock with another one, and it is right');
   addServerOptions(withRequestOptions(command)).action(async ({ data, json, yes, ...options }: Options) => {
-    const { Jobs } = await callOperator<Status>(data, 'GetStatus', {});
+    const { Jobs } = await callOperator(data, 'GetStatus', {});
     if (Jobs.Clock === 'trusted') {
       if (json) printJson({ Clock: 'trusted' });
       else print('The clock is not in doubt: there is nothing to acknowledge.');
@@ -34,7 +33,7 @@ export function registerAcknowledge(clock: Command): void {
         EXIT_USAGE,
       );
     }
-    const { Clock } = await callOperator<{ readonly Clock: string }>(data, 'AcknowledgeClock', {});
+    const { Clock } = await callOperator(data, 'AcknowledgeClock', {});
     if (json) printJson({ Clock });
     else print(`The clock is confirmed at ${Clock}; waiting jobs resume within seconds.`);
   });

@@ -3,8 +3,10 @@
 import type { Command } from 'commander';
 import { unpadded } from '../../core/printable.ts';
 import type { SignedFile } from '../../operator/custodians/documents.ts';
+import type { DraftedRequest } from '../../operator/custodians/gate.ts';
+import type { ExactInput, OperatorName } from '../../platform/service/operator/api.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
-import { callOperator } from '../operator-client.ts';
+import { callUnchecked } from '../operator-client.ts';
 import { printNotice, quoteForShell } from '../output.ts';
 import { createFile } from './files.ts';
 
@@ -24,24 +26,20 @@ export const withRequestOptions = (command: Command): Command =>
     .option('--reason <text>', 'with --request: why; approvers, reviewers and the affected tenants read it');
 
 /** Writes the request for a call and returns true. Returns false if the options ask for none. */
-export async function writeRequest(
+export async function writeRequest<Name extends OperatorName, const Given>(
   data: string,
-  operation: string,
-  input: object,
+  operation: Name,
+  input: ExactInput<Name, Given>,
   { request, by, reason }: RequestOptions,
 ): Promise<boolean> {
   if ((request ?? by ?? reason) === undefined) return false;
   if (!request || !by || !reason)
     throw new Failure('A request needs all of --request, --by and --reason.', EXIT_USAGE);
-  const { Request, Needs } = await callOperator<Record<'Request' | 'Needs', string>>(
-    data,
-    `Request${operation}`,
-    {
-      Input: input,
-      Requester: by,
-      Reason: reason,
-    },
-  );
+  const { Request, Needs } = await callUnchecked<DraftedRequest>(data, `Request${operation}`, {
+    Input: input,
+    Requester: by,
+    Reason: reason,
+  });
   const file = JSON.parse(Request) as SignedFile;
   await createFile(request, file);
   const name = request === '-' ? 'FILE' : quoteForShell(request);
@@ -69,9 +67,10 @@ export function showFile({ statement, finding }: SignedFile): void {
 }
 
 /** Like `writeRequest`, for an operation that never runs without approval. */
-export const requireRequest = async (
+export const requireRequest = async <Name extends OperatorName, const Given>(
   data: string,
-  operation: string,
-  input: object,
+  operation: Name,
+  input: ExactInput<Name, Given>,
   options: RequestOptions,
-): Promise<void> => void (await writeRequest(data, operation, input, { request: '', ...options }));
+): Promise<void> =>
+  void (await writeRequest<Name, Given>(data, operation, input, { request: '', ...options }));

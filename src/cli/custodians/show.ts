@@ -9,9 +9,7 @@ import { addServerOptions } from '../program.ts';
 
 /** Returns null for a server without custodians. */
 export const fetchCustodians = async (data: string): Promise<Custodians | null> =>
-  JSON.parse(
-    (await callOperator<{ readonly Custodians: string }>(data, 'DescribeCustodians', {})).Custodians,
-  );
+  JSON.parse((await callOperator(data, 'DescribeCustodians', {})).Custodians);
 
 export function registerShow(custodians: Command): void {
   const command = custodians

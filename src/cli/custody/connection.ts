@@ -1,9 +1,11 @@
 /** Sends custody questions as the operator or, given a profile or an endpoint, as a tenant. */
+
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import * as model from '../../core/shapes/lockholm.ts';
 import type { SharedApi } from '../../custody/api.ts';
+import type { ExactInput } from '../../platform/service/operator/api.ts';
 import type { CustodyInput, CustodyOutput } from '../../services/lockholm/index.ts';
 import { ApiClient } from '../api-client.ts';
 import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
@@ -21,18 +23,19 @@ export const addCustodyOptions = (command: Command): Command =>
     addProfileOptions(command.option('--stopped', 'answer as if the server and its HSMs were stopped')),
   );
 
-export async function callCustody<N extends keyof SharedApi>(
+export async function callCustody<N extends keyof SharedApi, const Given extends object>(
   options: CustodyOptions,
   name: N,
-  given: CustodyInput<N>,
+  given: CustodyInput<N> & ExactInput<N, Given>,
 ): Promise<CustodyOutput<N>> {
-  const input = { ...given, Stopped: options.stopped === true };
+  const asked: CustodyInput<N> = given;
+  const input = { ...asked, Stopped: options.stopped === true };
   if (isTenant(options)) return (await ApiClient.open(options)).call(model, name, input);
   if (isMissingDefault(options.data))
     throw new Failure(
       `There is no data folder ${options.data}. As the operator, name it with --data. As a tenant, use --profile.`,
     );
-  return callOperator(options.data, name, input);
+  return callOperator<N, unknown>(options.data, name, input);
 }
 
 /** Operators set AWS's variables too, so those count only where there is no data folder. */

@@ -26,7 +26,7 @@ export function registerReceipt(custody: Command): void {
     );
   addServerOptions(command).action(async (file: string, { data, json, account }: Options) => {
     const Receipt = (await readInput(file)).toString('base64');
-    const added = await callOperator<AddedReceipt>(data, 'AddExportReceipt', { Receipt, AccountId: account });
+    const added = await callOperator(data, 'AddExportReceipt', { Receipt, AccountId: account });
     if (json) printJson(added);
     else show(added);
   });

@@ -22,7 +22,7 @@ export function registerRevokeSessions(domain: Command): void {
           'To confirm: lockholm domain revoke-sessions --yes',
         EXIT_USAGE,
       );
-    const { Epoch } = await callOperator<{ readonly Epoch: number }>(data, 'RevokeSessions', {});
+    const { Epoch } = await callOperator(data, 'RevokeSessions', {});
     if (json) printJson({ Epoch });
     else print('All sessions have ended. Access keys still work; to see them: lockholm access-key list');
   });

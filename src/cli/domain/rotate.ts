@@ -42,10 +42,7 @@ export function registerRotate(domain: Command): void {
   });
 }
 
-interface Begun {
-  readonly FromKey: number;
-}
-const begin = (data: string): Promise<Begun> => callOperator<Begun>(data, 'RotateDomainKey', {});
+const begin = (data: string) => callOperator(data, 'RotateDomainKey', {});
 
 function ignoreRotationInProgress(error: unknown): undefined {
   if (!(error instanceof OperatorFailure && error.code === 'RotationInProgressException')) throw error;
@@ -71,7 +68,7 @@ async function waitForRotation(data: string, interrupt: AbortSignal): Promise<Do
   const line = progressLine();
   try {
     for (;;) {
-      const found = await callOperator<DomainDescription>(data, 'DescribeDomain', {});
+      const found = await callOperator(data, 'DescribeDomain', {});
       if (found.Rotation === undefined) return found;
       if (found.Rotation.FailedRuns > 0)
         throw new Failure(

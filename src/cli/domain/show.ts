@@ -14,7 +14,7 @@ export function registerShow(domain: Command): void {
     .command('show')
     .description('show the epoch of the domain state, its keys, and a rotation under way');
   addServerOptions(command).action(async ({ data, json }: Options) => {
-    const found = await callOperator<DomainDescription>(data, 'DescribeDomain', {});
+    const found = await callOperator(data, 'DescribeDomain', {});
     if (json) printJson(found);
     else show(found);
   });

@@ -1,5 +1,4 @@
 import { type Command, Option } from 'commander';
-import type { BackedUpClusters } from '../../services/cloudhsm/operator/back-up-hsm-clusters.ts';
 import type { ShownSavedCluster } from '../../services/cloudhsm/operator/saved-clusters.ts';
 import { Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
@@ -29,7 +28,7 @@ export function registerBackup(hsm: Command): void {
 
 async function backUp({ data, clusterId }: Options): Promise<Answer> {
   const input = clusterId === undefined ? {} : { ClusterId: clusterId };
-  const { HsmClusters: clusters } = await callOperator<BackedUpClusters>(data, 'BackUpHsmClusters', input);
+  const { HsmClusters: clusters } = await callOperator(data, 'BackUpHsmClusters', input);
   const lines = clusters.map(lineOf);
   if (clusters.some(({ Problem: problem }) => problem !== undefined)) throw new Failure(lines.join('\n'));
   return { data: { clusters }, text: lines.length === 0 ? 'There is no HSM cluster.' : lines.join('\n') };

@@ -80,4 +80,4 @@ export const existingFile = (path: string | undefined): string | undefined =>
 
 /** The clusters of the server on the folder `data`, if this user can reach its socket. */
 export const localClusters = async (data: string): Promise<HsmClusters['Clusters']> =>
-  (await askServer<HsmClusters>(data, 'ListHsmClusters'))?.Clusters ?? [];
+  (await askServer(data, 'ListHsmClusters', {}))?.Clusters ?? [];

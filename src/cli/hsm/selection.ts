@@ -2,7 +2,6 @@
 import { readFile } from 'node:fs/promises';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { HsmAddress } from '../../hsm/client/connection.ts';
-import type { HsmClusters } from '../../services/cloudhsm/operator/list-hsm-clusters.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { parsePath } from '../path-argument.ts';
@@ -100,7 +99,7 @@ export async function targetsOf({ hsm, clusterId, data }: Selection): Promise<re
 }
 
 async function findClusterHsms(data: string, clusterId: string): Promise<readonly Target[]> {
-  const { Clusters } = await callOperator<HsmClusters>(data, 'ListHsmClusters', {});
+  const { Clusters } = await callOperator(data, 'ListHsmClusters', {});
   const found = Clusters.find(({ ClusterId }) => ClusterId === clusterId);
   if (found === undefined)
     throw new Failure(

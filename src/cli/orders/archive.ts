@@ -43,7 +43,7 @@ export async function* readArchive(data: string, OrderId: string): AsyncGenerato
   const { Sha256 } = await waitForArchive(data, OrderId);
   const [hash, line] = [createHash('sha256'), progressLine()];
   for (let Offset = 0; ; ) {
-    const { Bytes } = await callOperator<{ Bytes: string }>(data, 'ReadOrderArchive', { OrderId, Offset });
+    const { Bytes } = await callOperator(data, 'ReadOrderArchive', { OrderId, Offset });
     if (Bytes === '') break;
     const chunk = Buffer.from(Bytes, 'base64');
     hash.update(chunk);

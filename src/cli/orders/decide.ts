@@ -1,6 +1,7 @@
 /** The commands that decide on an order. Without `--request`, the server refuses the first two and logs the attempt. */
 
 import type { Command } from 'commander';
+import type { ExactInput, OperatorName } from '../../platform/service/operator/api.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { parseOrderArgument } from '../id-arguments.ts';
 import { callOperator } from '../operator-client.ts';
@@ -10,9 +11,13 @@ import type { ServerOptions } from './show.ts';
 
 type Options = ServerOptions & RequestOptions;
 
-async function request(operation: string, input: object, options: Options): Promise<void> {
-  if (!(await writeRequest(options.data, operation, input, options)))
-    await callOperator(options.data, operation, input);
+async function request<Name extends OperatorName, const Given>(
+  operation: Name,
+  input: ExactInput<Name, Given>,
+  options: Options,
+): Promise<void> {
+  if (!(await writeRequest<Name, Given>(options.data, operation, input, options)))
+    await callOperator<Name, Given>(options.data, operation, input);
 }
 
 export function registerProduce(orders: Command): void {
@@ -43,9 +48,11 @@ export function registerReject(orders: Command): void {
     .description('record why an order is not followed, and stop its production')
     .argument('<order>', 'its id', parseOrderArgument)
     .requiredOption('--reason <text>', 'why');
-  addServerOptions(command).action(async (OrderId: string, { data, json, reason }: Options) => {
-    await callOperator(data, 'RejectOrder', { OrderId, Reason: reason });
-    if (json) printJson({ OrderId });
-    else print(`Order ${OrderId} is rejected.`);
-  });
+  addServerOptions(command).action(
+    async (OrderId: string, { data, json, reason }: ServerOptions & { readonly reason: string }) => {
+      await callOperator(data, 'RejectOrder', { OrderId, Reason: reason });
+      if (json) printJson({ OrderId });
+      else print(`Order ${OrderId} is rejected.`);
+    },
+  );
 }

@@ -1,12 +1,10 @@
 import type { Command } from 'commander';
-import type { OrderDescription } from '../../orders/operations/describe-orders.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson, printTable } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 import { noticeWords, type ServerOptions } from './show.ts';
 
-export const listOrders = (data: string) =>
-  callOperator<{ Orders: readonly OrderDescription[] }>(data, 'ListAllOrders', {});
+export const listOrders = (data: string) => callOperator(data, 'ListAllOrders', {});
 
 export function registerList(orders: Command): void {
   const command = orders.command('list').description('list all orders, oldest first');

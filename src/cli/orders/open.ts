@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { type Command, InvalidArgumentError } from 'commander';
+import type { OperatorInput } from '../../platform/service/operator/api.ts';
 import { Failure } from '../failure.ts';
 import { parseAccountArgument } from '../id-arguments.ts';
 import { callOperator } from '../operator-client.ts';
@@ -9,10 +10,13 @@ import { parsePath } from '../path-argument.ts';
 import { addServerOptions } from '../program.ts';
 import { type ServerOptions, showOrder } from './show.ts';
 
+/** The server validates what the user gives for them. */
+type Ciphertexts = NonNullable<OperatorInput<'OpenOrder'>['Ciphertexts']>;
+
 interface Options
   extends ServerOptions,
     Readonly<Record<'account' | 'authority' | 'law' | 'basis' | 'document' | 'recipient', string>> {
-  readonly ciphertext?: readonly unknown[];
+  readonly ciphertext?: Ciphertexts;
   readonly noticeOn?: string;
 }
 
@@ -38,7 +42,7 @@ export function registerOpen(orders: Command): void {
     )
     .option('--notice-on <date>', 'keep the order from the tenant until this day or time, in UTC');
   addServerOptions(command).action(async (Scope: readonly string[], options: Options) => {
-    const { OrderId } = await callOperator<{ OrderId: string }>(options.data, 'OpenOrder', {
+    const { OrderId } = await callOperator(options.data, 'OpenOrder', {
       AccountId: options.account,
       Authority: options.authority,
       Law: options.law,
@@ -57,7 +61,7 @@ export function registerOpen(orders: Command): void {
   });
 }
 
-function addCiphertext(json: string, earlier: readonly unknown[] = []): readonly unknown[] {
+function addCiphertext(json: string, earlier: Ciphertexts = []): Ciphertexts {
   try {
     return [...earlier, JSON.parse(json)];
   } catch {

@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import type { ItemDescription, OrderDescription } from '../../orders/operations/describe-orders.ts';
+import type { OperatorOutput } from '../../platform/service/operator/api.ts';
 import { parseOrderArgument } from '../id-arguments.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printFacts, printJson, printLines } from '../output.ts';
@@ -20,7 +21,7 @@ export function registerShow(orders: Command): void {
 }
 
 export const describeOrder = (data: string, OrderId: string) =>
-  callOperator<OrderDescription>(data, 'DescribeOrder', { OrderId });
+  callOperator(data, 'DescribeOrder', { OrderId });
 
 export async function showOrder(id: string, { data, json }: ServerOptions): Promise<void> {
   const order = await describeOrder(data, id);
@@ -51,7 +52,7 @@ export async function showOrder(id: string, { data, json }: ServerOptions): Prom
 }
 
 async function* listItems(data: string, OrderId: string): AsyncGenerator<ItemDescription> {
-  let page: { Items: readonly ItemDescription[]; Next?: string } = { Items: [] };
+  let page: OperatorOutput<'ListOrderItems'> = { Items: [] };
   do {
     page = await callOperator(data, 'ListOrderItems', { OrderId, After: page.Next });
     yield* page.Items;

@@ -17,7 +17,7 @@ export function registerEnforce(policy: Command): void {
     .description("apply policies to the accounts' root users too, in a data folder from version 0.1")
     .option('--yes', 'proceed even if some keys will then refuse their root user');
   addServerOptions(command).action(async ({ data, json, yes = false }: Options) => {
-    const result = await callOperator<EnforcedPolicies>(data, 'EnforcePolicies', { Accept: yes });
+    const result = await callOperator(data, 'EnforcePolicies', { Accept: yes });
     if (json) printJson(result);
     else show(result);
     if (!result.Enforced)

@@ -12,7 +12,7 @@ export function registerReset(policy: Command): void {
   addServerOptions(withRequestOptions(command)).action(
     async (Key: string, { data, json, ...options }: RequestOptions & { data: string; json?: boolean }) => {
       if (await writeRequest(data, 'ResetKeyPolicy', { Key }, options)) return;
-      const reset = await callOperator<{ readonly KeyArn: string }>(data, 'ResetKeyPolicy', { Key });
+      const reset = await callOperator(data, 'ResetKeyPolicy', { Key });
       if (json) printJson(reset);
       else print(`${reset.KeyArn} has the default policy. Its account sees that in its journal.`);
     },

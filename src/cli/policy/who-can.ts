@@ -1,7 +1,6 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { PERSON_HELP } from '../../custody/person-name.ts';
 import { SUBJECT_HELP } from '../../custody/subject-name.ts';
-import type { ListedAccess } from '../../operator/custody/list-access.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson, printTable } from '../output.ts';
 import { entriesOfPerson } from '../person-filter.ts';
@@ -29,7 +28,7 @@ export function registerWhoCan(policy: Command): void {
       Subject: string,
       { data, json, who }: { data: string; json?: boolean; who?: string },
     ) => {
-      const { Arn, Access } = await callOperator<ListedAccess>(data, 'ListAccess', { Action, Subject });
+      const { Arn, Access } = await callOperator(data, 'ListAccess', { Action, Subject });
       const named = new Set(await entriesOfPerson(data, who, Access));
       // Every person also has what is open to all.
       const listed = {

@@ -1,5 +1,5 @@
 import { Argument, type Command } from 'commander';
-import type { NewSlot, SealState } from '../../seal/state.ts';
+import type { NewSlot } from '../../seal/state.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
@@ -39,7 +39,7 @@ export function registerAdd(seal: Command): void {
         ...(custodians.length > 0 && { Custodians: custodians.map(parseCustodian) }),
       };
       if (await writeRequest(data, 'AddSealSlot', slot, options)) return;
-      (json ? printJson : showChanged)(await callOperator<SealState>(data, 'AddSealSlot', slot));
+      (json ? printJson : showChanged)(await callOperator(data, 'AddSealSlot', slot));
     },
   );
 }

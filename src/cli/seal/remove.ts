@@ -1,5 +1,4 @@
 import type { Command } from 'commander';
-import type { SealState } from '../../seal/state.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { callOperator } from '../operator-client.ts';
 import { printJson } from '../output.ts';
@@ -14,9 +13,7 @@ export function registerRemove(seal: Command): void {
   addServerOptions(withRequestOptions(command)).action(
     async (Id: string, options: SealOptions & RequestOptions) => {
       if (await writeRequest(options.data, 'RemoveSealSlot', { Id }, options)) return;
-      (options.json ? printJson : showChanged)(
-        await callOperator<SealState>(options.data, 'RemoveSealSlot', { Id }),
-      );
+      (options.json ? printJson : showChanged)(await callOperator(options.data, 'RemoveSealSlot', { Id }));
     },
   );
 }

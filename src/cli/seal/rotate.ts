@@ -1,7 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { exposedAfterRotation } from '../../custody/seal-exposures.ts';
-import type { Status } from '../../operator/operations/get-status.ts';
 import type { SealState } from '../../seal/state.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
@@ -30,7 +29,7 @@ export function registerRotate(seal: Command): void {
             'To confirm: lockholm seal rotate --yes',
           EXIT_USAGE,
         );
-      await followRotation(await callOperator<SealState>(data, 'RotateSeal', {}), data, json);
+      await followRotation(await callOperator(data, 'RotateSeal', {}), data, json);
     },
   );
 }
@@ -46,7 +45,7 @@ async function waitForRotation(data: string): Promise<SealState> {
     'The server is rotating its seal, and logs the progress. After a crash it resumes at the next start.',
   );
   for (const deadline = performance.now() + WAIT_MS; performance.now() < deadline; await delay(POLL_MS)) {
-    const status = await askServer<Status>(data, 'GetStatus').catch(() => undefined);
+    const status = await askServer(data, 'GetStatus', {}).catch(() => undefined);
     if (status?.SealState.Rotating === false && status.Endpoint !== '') return status.SealState;
   }
   throw new Failure(

@@ -18,7 +18,7 @@ export function registerShow(seal: Command): void {
     .description('show the slots of the seal, any of which opens it')
     .option('--check', 'run the program of each slot now, and exit with 1 if one fails');
   addServerOptions(command).action(async ({ data, json, check }: SealOptions & { check?: boolean }) => {
-    const state = await callOperator<SealState>(data, 'DescribeSeal', check ? { Check: true } : {});
+    const state = await callOperator(data, 'DescribeSeal', check ? { Check: true } : {});
     (json ? printJson : showSeal)(state);
     if (check && state.Slots.some(({ Problem }) => Problem !== undefined)) process.exitCode = EXIT_FAILURE;
   });

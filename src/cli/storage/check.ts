@@ -34,7 +34,7 @@ async function waitForCheck(data: string): Promise<StorageCheckDescription> {
   const line = progressLine();
   try {
     for (;;) {
-      const found = await callOperator<StorageCheckDescription>(data, 'DescribeStorageCheck', {});
+      const found = await callOperator(data, 'DescribeStorageCheck', {});
       if (found.Ended !== undefined) return found;
       const { Done, Total } = found;
       line.show(

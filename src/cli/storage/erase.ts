@@ -8,7 +8,7 @@ export function registerErase(storage: Command): void {
     .command('erase')
     .description('erase the keys of deleted and replaced objects from the database; writes wait meanwhile');
   addServerOptions(command).action(async ({ data, json }: { data: string; json?: boolean }) => {
-    const answer = await callOperator<{ HasHistory?: boolean }>(data, 'EraseStorage', {});
+    const answer = await callOperator(data, 'EraseStorage', {});
     if (json) printJson(answer);
     else if (answer.HasHistory)
       print(

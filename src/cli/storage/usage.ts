@@ -16,7 +16,7 @@ export function registerUsage(storage: Command): void {
     .description('show how much each S3 bucket holds, and the limits of accounts')
     .argument('[account]', 'twelve digits (default: all accounts)');
   addServerOptions(command).action(async (AccountId: string | undefined, { data, json }: Options) => {
-    const found = await callOperator<StorageUsage>(data, 'GetStorageUsage', { AccountId });
+    const found = await callOperator(data, 'GetStorageUsage', { AccountId });
     if (json) printJson(found);
     else show(found);
   });

@@ -4,7 +4,7 @@ import { ServiceError } from '../../core/errors.ts';
 import { MIB } from '../../core/lru-cache.ts';
 import { envelopeIncludes } from '../../platform/audit/entry.ts';
 import type { PostgresJournal } from '../../platform/audit/postgres/journal.ts';
-import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import {
   count,
   flag,
@@ -45,11 +45,7 @@ export type JournalQuery = Omit<ValueOf<typeof input>, 'Token'>;
 export type JournalPage = ValueOf<typeof output>;
 
 /** Returns a page of the journal in PostgreSQL, for the commands that otherwise read its files. */
-export const readJournal = (
-  journal: PostgresJournal,
-  token: string,
-  stopping: AbortSignal,
-): OperatorOperation =>
+export const readJournal = (journal: PostgresJournal, token: string, stopping: AbortSignal) =>
   operatorOperation({
     name: 'ReadJournal',
     input,
@@ -86,4 +82,8 @@ async function readPage(journal: PostgresJournal, { From, To = Infinity, Since }
     Next = index + 1;
   }
   return { page: { First, Size, Next, Entries }, isNews };
+}
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof readJournal> {}
 }

@@ -20,7 +20,7 @@ import { scanAll } from '../../platform/database/scan-all.ts';
 import { joinChanges, settingTable } from '../../platform/database/table.ts';
 import { schedule } from '../../platform/jobs/job-record.ts';
 import { recipientTable } from '../../platform/service/custodians/recipients.ts';
-import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import {
   count,
   flag,
@@ -29,7 +29,6 @@ import {
   oneOf,
   structure,
   text,
-  type ValueOf,
 } from '../../platform/service/operator/shapes.ts';
 import { services } from '../../services/index.ts';
 import { bucketsByAccount, bucketTable } from '../../services/s3/index.ts';
@@ -54,7 +53,6 @@ const checked = structure({
   /** Identifies exactly these rows, in the states in which they were found. */
   Digest: text,
 });
-export type CheckedRows = ValueOf<typeof checked>;
 
 async function findRefused(freshRows: FreshRows, rows: Rows) {
   await requireHistory(freshRows, rows);
@@ -73,7 +71,7 @@ async function requireSame(freshRows: FreshRows, rows: Rows, digest: string) {
   );
 }
 
-export const refusedRowOperations = (freshRows: FreshRows, rows: Rows): readonly OperatorOperation[] => [
+export const refusedRowOperations = (freshRows: FreshRows, rows: Rows) => [
   operatorOperation({
     name: 'CheckRows',
     input: structure({}),
@@ -189,4 +187,8 @@ export async function rowWarnings(freshRows: FreshRows, rows: Rows): Promise<rea
       `Rows that contradicted the journal were accepted, last at ${isoTime(accepted.value.time)}. This report may omit what they recorded.`,
     );
   return warnings;
+}
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof refusedRowOperations> {}
 }

@@ -8,7 +8,7 @@ import { StoreError } from '../../platform/database/contract.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../platform/database/table.ts';
 import { getRules } from '../../platform/service/custodians/rules.ts';
-import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import {
   count,
   isoTime,
@@ -60,7 +60,7 @@ export const describeCheckpoint = (checkpoint: PublishedCheckpoint, doubt?: stri
   ...(doubt !== undefined && { Doubt: doubt }),
 });
 
-export const treeOperations = (tree: ServerTree, rows: Rows): readonly OperatorOperation[] => [
+export const treeOperations = (tree: ServerTree, rows: Rows) => [
   operatorOperation({
     name: 'CreateCheckpoint',
     input: structure({}),
@@ -130,3 +130,7 @@ export const treeOperations = (tree: ServerTree, rows: Rows): readonly OperatorO
     },
   }),
 ];
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof treeOperations> {}
+}

@@ -12,7 +12,7 @@ import {
   requireRecipient,
 } from '../../platform/service/custodians/recipients.ts';
 import { noSuchAccount } from '../../platform/service/operator/not-found.ts';
-import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { accountId, isoTime, structure, text } from '../../platform/service/operator/shapes.ts';
 import { noCustodians } from '../custodians/gate.ts';
 import type { OperatorParts } from '../parts.ts';
@@ -20,7 +20,7 @@ import type { OperatorParts } from '../parts.ts';
 const NOTICE_DAYS = 7;
 
 /** Replaces the age recipient of an account that has lost all its keys, after a delay in which the account can object. */
-export const announceRootRecipient = ({ rows, clockGuard }: OperatorParts): OperatorOperation =>
+export const announceRootRecipient = ({ rows, clockGuard }: OperatorParts) =>
   operatorOperation({
     name: 'AnnounceRootRecipient',
     input: structure({ AccountId: accountId, Recipient: ageRecipient }),
@@ -70,4 +70,8 @@ async function inactiveKeys(rows: Rows, account: string): Promise<readonly strin
     : [
         `The account cannot object with its inactive access keys: ${length} of ${statuses.length}. Find out who deactivated them.`,
       ];
+}
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof announceRootRecipient> {}
 }

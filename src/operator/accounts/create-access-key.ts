@@ -5,14 +5,14 @@ import { accountTable } from '../../platform/auth/accounts.ts';
 import { joinChanges } from '../../platform/database/table.ts';
 import { recipientAt, recipientTable } from '../../platform/service/custodians/recipients.ts';
 import { noSuchAccount } from '../../platform/service/operator/not-found.ts';
-import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { accountId, displayName, isoTime, structure, text } from '../../platform/service/operator/shapes.ts';
 import { effectsChanged } from '../custodians/gate.ts';
 import type { OperatorParts } from '../parts.ts';
 import { accessKeySecret, encryptProfiles, secretOf } from './access-key-secret.ts';
 
 /** Creates another root access key, to replace a lost one or to rotate one without downtime. */
-export const createAccessKey = (parts: OperatorParts): OperatorOperation =>
+export const createAccessKey = (parts: OperatorParts) =>
   operatorOperation({
     name: 'CreateAccessKey',
     input: structure({ AccountId: accountId, Name: displayName }, ['Name']),
@@ -70,4 +70,8 @@ async function findRecipient({ rows, clock, clockGuard }: OperatorParts, account
     ? `The announced one applies from ${isoTime(announced.effective)}.`
     : 'Its owner sets one with lockholm account recipient, or a quorum with lockholm account announce-recipient.';
   throw validationError(`Account ${account} has no age recipient to encrypt the key to. ${advice}`);
+}
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof createAccessKey> {}
 }

@@ -8,11 +8,7 @@ import {
   recipientTable,
   requireRecipient,
 } from '../../platform/service/custodians/recipients.ts';
-import {
-  OPERATOR_ACCOUNT,
-  type OperatorOperation,
-  operatorOperation,
-} from '../../platform/service/operator/operation.ts';
+import { OPERATOR_ACCOUNT, operatorOperation } from '../../platform/service/operator/operation.ts';
 import { accountId, displayName, structure, text } from '../../platform/service/operator/shapes.ts';
 import { noCustodians } from '../custodians/gate.ts';
 import type { OperatorParts } from '../parts.ts';
@@ -21,7 +17,7 @@ import { accessKeySecret, encryptProfiles, secretOf } from './access-key-secret.
 /**
  * Creates an account with an administrator, and access keys for it and the root. Only this response has the secrets.
  */
-export const createAccount = ({ rows, engine, clock }: OperatorParts): OperatorOperation =>
+export const createAccount = ({ rows, engine, clock }: OperatorParts) =>
   operatorOperation({
     name: 'CreateAccount',
     input: structure(
@@ -116,3 +112,7 @@ const alreadyExists = (id: AccountId): ServiceError =>
       ? `Account ${id} is reserved for the operator.`
       : `Account ${id} exists. For a further access key: lockholm account create-access-key ${id}`,
   );
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof createAccount> {}
+}

@@ -4,7 +4,7 @@ import { getAccount } from '../../platform/auth/accounts.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { noSuchAccount } from '../../platform/service/operator/not-found.ts';
-import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import {
   accessKeyId,
   accountId,
@@ -13,11 +13,8 @@ import {
   oneOf,
   structure,
   text,
-  type ValueOf,
 } from '../../platform/service/operator/shapes.ts';
 import type { OperatorParts } from '../parts.ts';
-
-export type ListedAccessKeys = ValueOf<typeof output>;
 
 const listed = structure(
   {
@@ -34,7 +31,7 @@ const listed = structure(
 const output = structure({ AccessKeys: listOf(listed) });
 
 /** Lists by account, then by age. Secrets cannot be listed, because only the engine can open them. */
-export const listAccessKeys = ({ rows }: OperatorParts): OperatorOperation =>
+export const listAccessKeys = ({ rows }: OperatorParts) =>
   operatorOperation({
     name: 'ListAccessKeys',
     // Without an account, the keys of all accounts are listed.
@@ -65,4 +62,8 @@ export const listAccessKeys = ({ rows }: OperatorParts): OperatorOperation =>
 async function requireAccount(rows: Rows, id: string): Promise<void> {
   const account = await getAccount(rows, assertDefined(parseAccountId(id), 'account id'));
   if (account === undefined) throw noSuchAccount(id);
+}
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof listAccessKeys> {}
 }

@@ -1,10 +1,10 @@
 import { listAccounts as allAccounts } from '../../platform/auth/accounts.ts';
-import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { accountId, isoTime, listOf, structure, text } from '../../platform/service/operator/shapes.ts';
 import type { OperatorParts } from '../parts.ts';
 
 /** Lists all accounts in one response, without paging. */
-export const listAccounts = ({ rows }: OperatorParts): OperatorOperation =>
+export const listAccounts = ({ rows }: OperatorParts) =>
   operatorOperation({
     name: 'ListAccounts',
     input: structure({}),
@@ -23,3 +23,7 @@ export const listAccounts = ({ rows }: OperatorParts): OperatorOperation =>
       };
     },
   });
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof listAccounts> {}
+}

@@ -5,11 +5,9 @@ import { joinChanges } from '../../platform/database/table.ts';
 import { recipientAt, recipientTable } from '../../platform/service/custodians/recipients.ts';
 import { getRules } from '../../platform/service/custodians/rules.ts';
 import { noSuchAccessKey } from '../../platform/service/operator/not-found.ts';
-import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
-import { accessKeyId, displayName, structure, type ValueOf } from '../../platform/service/operator/shapes.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { accessKeyId, displayName, structure } from '../../platform/service/operator/shapes.ts';
 import type { OperatorParts } from '../parts.ts';
-
-export type UpdatedAccessKey = ValueOf<typeof output>;
 
 const status = { type: 'string', enum: ['Active', 'Inactive'] } as const;
 const members = { AccessKeyId: accessKeyId, Status: status, Name: displayName };
@@ -17,7 +15,7 @@ const members = { AccessKeyId: accessKeyId, Status: status, Name: displayName };
 const output = structure({ ...members, AccountId: { type: 'string' } }, ['Name']);
 
 /** Sets the status or name of an access key. An inactive key is refused from the next request on. */
-export const updateAccessKey = (parts: OperatorParts): OperatorOperation =>
+export const updateAccessKey = (parts: OperatorParts) =>
   operatorOperation({
     name: 'UpdateAccessKey',
     input: structure(members, ['Status', 'Name']),
@@ -77,4 +75,8 @@ async function withdrawAnnouncement(
   const stored = await rows.get(recipientTable, account);
   const { announced: _, ...kept } = recipientAt(stored?.value, await clockGuard.trustedTime(clock.now()));
   return recipientTable.upsert(account, stored, kept);
+}
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof updateAccessKey> {}
 }

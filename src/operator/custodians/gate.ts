@@ -30,7 +30,7 @@ import {
   type OperatorOperation,
   operatorOperation,
 } from '../../platform/service/operator/operation.ts';
-import { isoTime, structure, text } from '../../platform/service/operator/shapes.ts';
+import { isoTime, structure, text, type ValueOf } from '../../platform/service/operator/shapes.ts';
 import { rulesRolledBack } from '../../seal/domain-keys/errors.ts';
 import { quorumFor, refused } from './quorum.ts';
 
@@ -163,6 +163,9 @@ export function requireEffects(
 export const effectsChanged = (): ServiceError =>
   refused('What would happen now differs from what the approvers read. Make a new request.');
 
+const draftedRequest = structure({ Request: text, Needs: text });
+export type DraftedRequest = ValueOf<typeof draftedRequest>;
+
 const requestOperation = (covered: Covered): Operation =>
   operatorOperation({
     name: `Request${covered.operation.name}`,
@@ -171,7 +174,7 @@ const requestOperation = (covered: Covered): Operation =>
       Requester: { type: 'string', min: 1, max: 64 },
       Reason: { type: 'string', min: 1, max: 1000 },
     }),
-    output: structure({ Request: text, Needs: text }),
+    output: draftedRequest,
     readOnly: true,
     approval: 'none',
     audit: ['Requester', 'Reason'],

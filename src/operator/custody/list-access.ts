@@ -1,6 +1,6 @@
 import { refuseUnknown } from '../../custody/api.ts';
 import type { Reporter } from '../../custody/report/reporter.ts';
-import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { listOf, structure, text, type ValueOf } from '../../platform/service/operator/shapes.ts';
 
 export type ListedAccess = ValueOf<typeof output>;
@@ -21,7 +21,7 @@ const subject = { type: 'string', min: 1, max: 2_048 } as const;
 const action = { type: 'string', pattern: '(kms|s3|ec2|ebs):[A-Za-z0-9]+' } as const;
 
 /** Lists who could perform an action, or give itself permission to, and the conditions that remain. */
-export const listAccess = (reporter: Reporter): OperatorOperation =>
+export const listAccess = (reporter: Reporter) =>
   operatorOperation({
     name: 'ListAccess',
     input: structure({ Action: action, Subject: subject }),
@@ -43,3 +43,7 @@ export const listAccess = (reporter: Reporter): OperatorOperation =>
       return { Arn: arn, Access };
     },
   });
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof listAccess> {}
+}

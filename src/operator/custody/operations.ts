@@ -1,10 +1,10 @@
 import type { StructureShape } from '../../core/shape.ts';
 import { operations } from '../../core/shapes/lockholm.ts';
 import type { SharedApi } from '../../custody/api.ts';
-import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
 
 /** Returns the custody operations of the service `lockholm` for the operator's socket, where they cover all accounts. */
-export const custodyOperations = (api: SharedApi): readonly OperatorOperation[] =>
+export const custodyOperations = (api: SharedApi) =>
   Object.values(operations)
     .filter(({ name }) => name in api)
     .map(({ name, input, output }) =>
@@ -18,3 +18,9 @@ export const custodyOperations = (api: SharedApi): readonly OperatorOperation[] 
         run: async (given) => ({ ...(await api[name as keyof SharedApi](given as never)) }),
       }),
     );
+
+type CustodyCalls = { readonly [Name in keyof SharedApi]: NonNullable<(typeof operations)[Name]['types']> };
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends CustodyCalls {}
+}

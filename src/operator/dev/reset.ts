@@ -9,7 +9,7 @@ import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
 import type { Table } from '../../platform/database/table.ts';
 import { joinChanges } from '../../platform/database/table.ts';
 import type { RunningService } from '../../platform/service/host.ts';
-import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { structure } from '../../platform/service/operator/shapes.ts';
 import { InitError } from '../init/error.ts';
 import { serverTables } from '../tables.ts';
@@ -24,7 +24,7 @@ export interface ResetParts {
 const PAGE = 500;
 
 /** Empties the tables as their `onReset` says, then reapplies the init file. */
-export const reset = ({ rows, running, initialise }: ResetParts): OperatorOperation =>
+export const reset = ({ rows, running, initialise }: ResetParts) =>
   operatorOperation({
     name: 'Reset',
     input: structure({}),
@@ -62,4 +62,8 @@ async function clearTable(table: Table<object>, rows: Rows): Promise<readonly St
     });
   } while (after !== undefined);
   return deleted;
+}
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof reset> {}
 }

@@ -1,10 +1,10 @@
 import { ServiceError } from '../../core/errors.ts';
-import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { isoTime, structure, text } from '../../platform/service/operator/shapes.ts';
 import type { OperatorParts } from '../parts.ts';
 
 /** Records that an operator confirmed the server's clock, so that destructive jobs resume. */
-export const acknowledgeClock = ({ clock, clockGuard, jobs }: OperatorParts): OperatorOperation =>
+export const acknowledgeClock = ({ clock, clockGuard, jobs }: OperatorParts) =>
   operatorOperation({
     name: 'AcknowledgeClock',
     input: structure({}),
@@ -35,3 +35,7 @@ export const acknowledgeClock = ({ clock, clockGuard, jobs }: OperatorParts): Op
       return { Clock: isoTime(now) };
     },
   });
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof acknowledgeClock> {}
+}

@@ -1,12 +1,9 @@
 import { eraseAndRecord } from '../../custody/erasures.ts';
-import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { flag, structure } from '../../platform/service/operator/shapes.ts';
 
 /** Erases the rows of deleted and replaced objects, which have their wrapped keys, from the database's files. */
-export const eraseStorage = (
-  hasHistory: boolean,
-  ...parts: Parameters<typeof eraseAndRecord>
-): OperatorOperation =>
+export const eraseStorage = (hasHistory: boolean, ...parts: Parameters<typeof eraseAndRecord>) =>
   operatorOperation({
     name: 'EraseStorage',
     input: structure({}),
@@ -20,3 +17,7 @@ export const eraseStorage = (
       return hasHistory ? { HasHistory: true } : {};
     },
   });
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof eraseStorage> {}
+}

@@ -5,7 +5,7 @@ import { checkpointShape, describeCheckpoint } from '../../log/operations/tree.t
 import { listAccounts } from '../../platform/auth/accounts.ts';
 import { isAlive } from '../../platform/database/nodes.ts';
 import type { JobStatus } from '../../platform/jobs/job-runner.ts';
-import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import {
   count,
   flag,
@@ -107,7 +107,7 @@ const output = structure(
 );
 
 /** Returns the state of the server and its parts, for `lockholm status`. */
-export const getStatus = (parts: OperatorParts): OperatorOperation =>
+export const getStatus = (parts: OperatorParts) =>
   operatorOperation({
     name: 'GetStatus',
     input: structure({}),
@@ -225,3 +225,7 @@ const declared = ({ fact: name, about, declaredBy, declaredAt }: Declared): Stat
   DeclaredBy: declaredBy,
   DeclaredAt: declaredAt,
 });
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof getStatus> {}
+}

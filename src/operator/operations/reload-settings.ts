@@ -1,5 +1,5 @@
 import { ServiceError } from '../../core/errors.ts';
-import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { listOf, structure, text, type ValueOf } from '../../platform/service/operator/shapes.ts';
 
 /** The changed settings, named as in the settings file, or the reason why the reload was refused without effect. */
@@ -13,10 +13,7 @@ export type ReloadedSettings = ValueOf<typeof output>;
 const output = structure({ Changed: listOf(text), NeedRestart: listOf(text), SettingsFile: text });
 
 /** Reads the settings again, as a SIGHUP does. `heldBack` names those that custodians have yet to approve. */
-export const reloadSettings = (
-  reload: () => Promise<ReloadOutcome>,
-  heldBack: () => readonly string[],
-): OperatorOperation =>
+export const reloadSettings = (reload: () => Promise<ReloadOutcome>, heldBack: () => readonly string[]) =>
   operatorOperation({
     name: 'ReloadSettings',
     input: structure({}),
@@ -38,3 +35,7 @@ export const reloadSettings = (
       return { Changed: changed, NeedRestart: needRestart, SettingsFile: outcome.file ?? '' };
     },
   });
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof reloadSettings> {}
+}

@@ -17,3 +17,7 @@ export const discardOrderArchive = (parts: OrderParts) =>
       return {};
     },
   });
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof discardOrderArchive> {}
+}

@@ -22,3 +22,7 @@ export const readOrderArchive = (parts: OrderParts) =>
       return { Bytes };
     },
   });
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof readOrderArchive> {}
+}

@@ -29,3 +29,7 @@ export const rejectOrder = ({ rows }: OrderParts) =>
       return {};
     },
   });
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof rejectOrder> {}
+}

@@ -1,5 +1,5 @@
 import { DAY_MS } from '../../core/clock.ts';
-import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import {
   count,
   isoTime,
@@ -28,7 +28,7 @@ const output = structure(
 );
 
 /** Returns the epoch, the ids and ages of the domain keys, and the progress of a running rotation. */
-export const describeDomain = ({ domain, rows, clock }: DomainOperationParts): OperatorOperation =>
+export const describeDomain = ({ domain, rows, clock }: DomainOperationParts) =>
   operatorOperation({
     name: 'DescribeDomain',
     input: structure({}),
@@ -63,3 +63,7 @@ const shown = ({
   TokensReEncrypted: rewrapped,
   FailedRuns: failures,
 });
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof describeDomain> {}
+}

@@ -1,9 +1,9 @@
-import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { count, structure } from '../../platform/service/operator/shapes.ts';
 import type { Domain } from '../domain-keys/domain.ts';
 
 /** Ends the STS sessions of all accounts. When it returns, the change is durable and in force. */
-export const revokeSessions = (domain: Domain): OperatorOperation =>
+export const revokeSessions = (domain: Domain) =>
   operatorOperation({
     name: 'RevokeSessions',
     input: structure({}),
@@ -20,3 +20,7 @@ export const revokeSessions = (domain: Domain): OperatorOperation =>
       return { Epoch: epoch };
     },
   });
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof revokeSessions> {}
+}

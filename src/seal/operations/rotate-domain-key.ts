@@ -1,7 +1,7 @@
 import type { Clock } from '../../core/clock.ts';
 import { ServiceError } from '../../core/errors.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
-import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { count, structure } from '../../platform/service/operator/shapes.ts';
 import type { Domain } from '../domain-keys/domain.ts';
 import { rotationStatus, scheduleRotation } from '../domain-keys/rotation.ts';
@@ -13,7 +13,7 @@ export interface DomainOperationParts {
 }
 
 /** Begins a rotation, which runs in the background. DescribeDomain returns its progress. */
-export const rotateDomainKey = ({ domain, rows, clock }: DomainOperationParts): OperatorOperation =>
+export const rotateDomainKey = ({ domain, rows, clock }: DomainOperationParts) =>
   operatorOperation({
     name: 'RotateDomainKey',
     input: structure({}),
@@ -36,3 +36,7 @@ export const rotateDomainKey = ({ domain, rows, clock }: DomainOperationParts): 
       return { FromKey: currentKey };
     },
   });
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof rotateDomainKey> {}
+}

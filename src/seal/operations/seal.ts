@@ -8,7 +8,6 @@ import type { Rows } from '../../platform/database/rows-contract.ts';
 import {
   type Description,
   type OperatorCall,
-  type OperatorOperation,
   operatorOperation,
 } from '../../platform/service/operator/operation.ts';
 import { flag, structure } from '../../platform/service/operator/shapes.ts';
@@ -34,7 +33,7 @@ const MAX_SLOTS = 8;
 const ONLY_WRITTEN =
   'Write the changed seal to the data folder of this node. It takes effect when the nodes are started with it.';
 
-export function sealOperations({ seal, rows, node }: SealParts): readonly OperatorOperation[] {
+export function sealOperations({ seal, rows, node }: SealParts) {
   const changes = new TaskQueue();
   const describe = async (change: SealChange): Promise<Description> => {
     // A drill may share its seal with the real server, and may have older rules.
@@ -151,4 +150,8 @@ async function checkNewSlot({ Kind, OffDisk, Threshold, Custodians = [] }: NewSl
     if (Custodians.slice(0, i).some((other) => other.Name === Name || other.Recipient === Recipient))
       throw validationError(`The name or the recipient of ${Name} is listed twice.`);
   }
+}
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof sealOperations> {}
 }

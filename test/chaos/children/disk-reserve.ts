@@ -1,7 +1,6 @@
 /** Uploads try to fill a small file system. */
 import assert from 'node:assert/strict';
 import { callOperator } from '../../../src/cli/operator-client.ts';
-import type { Status } from '../../../src/operator/operations/get-status.ts';
 import { freeSpace } from '../../../src/platform/files/disk-space.ts';
 import { expectPut, expectRefusal, type S3Call } from '../../s3/s3-raw.ts';
 import { eventually } from './disk.ts';
@@ -47,7 +46,7 @@ export async function checkReserve(s3: S3Call, data: string): Promise<void> {
   await deleteAll();
   assert.ok(await eventually(() => put(60_000)), 'deleted files are freed');
   await fillWith(60_000);
-  const { DiskProblem } = await callOperator<Status>(data, 'GetStatus', {});
+  const { DiskProblem } = await callOperator(data, 'GetStatus', {});
   assert.equal(DiskProblem, 'the disk has no space left for S3 uploads');
   await deleteAll();
   assert.ok(await eventually(() => put(MIB)), 'the open pack is freed');

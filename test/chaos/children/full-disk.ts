@@ -6,7 +6,6 @@ import { rmSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { KMS, KMSServiceException } from '@aws-sdk/client-kms';
 import { callOperator } from '../../../src/cli/operator-client.ts';
-import type { Status } from '../../../src/operator/operations/get-status.ts';
 import { readCredentials } from '../../clients/environment.ts';
 import { startServer } from '../../support/server.ts';
 import { eventually, fill, healthy } from './disk.ts';
@@ -74,7 +73,7 @@ try {
   truncateSync(ballast, statSync(ballast).size - LITTLE);
   await eventually(() => attempt(299));
   const withLittleRoom = await health(endpoint);
-  const { DiskProblem: diskProblem } = await callOperator<Status>(data, 'GetStatus', {});
+  const { DiskProblem: diskProblem } = await callOperator(data, 'GetStatus', {});
   rmSync(ballast);
   const recovers = await healthy(endpoint);
   const worksAgain = await attempt(300);

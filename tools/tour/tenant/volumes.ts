@@ -26,7 +26,7 @@ export async function compareVolumes(server: Server, file: TourFile): Promise<vo
     });
     const Subject = element(succeeded(created), 'volumeId');
     const isInClear = searchFolder(data, file, [], server).found.length > 0;
-    const { Ability, Because } = await callOperator<Record<string, string>>(data, 'AskCustody', {
+    const { Ability, Because } = await callOperator(data, 'AskCustody', {
       Who: 'operator',
       Subject,
     });

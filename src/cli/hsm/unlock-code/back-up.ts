@@ -1,4 +1,3 @@
-import type { BackedUpClusters } from '../../../services/cloudhsm/operator/back-up-hsm-clusters.ts';
 import { callOperator } from '../../operator-client.ts';
 
 export interface NewBackup {
@@ -16,7 +15,7 @@ const OLD_CODE =
  * replaced and a tenant may have no access to the operator's socket.
  */
 export async function backUpUnderNewCode(data: string, clusterId: string): Promise<NewBackup> {
-  const made = await callOperator<BackedUpClusters>(data, 'BackUpHsmClusters', {
+  const made = await callOperator(data, 'BackUpHsmClusters', {
     ClusterId: clusterId,
   }).catch(() => undefined);
   const [cluster] = made?.HsmClusters ?? [];

@@ -1,13 +1,13 @@
 import { validationError } from '../../../core/errors.ts';
 import { rulesTable } from '../../../platform/service/custodians/rules.ts';
-import { type OperatorOperation, operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import { structure } from '../../../platform/service/operator/shapes.ts';
 import { loadRules, noCustodians, requireEffects } from '../gate.ts';
 import type { CustodianParts } from '../parts.ts';
 import { changesInWords, settingsInWords } from '../words.ts';
 
 /** Approves the settings that the server has read, but holds back because they differ from the approved ones. */
-export const approveSettings = (parts: CustodianParts): OperatorOperation =>
+export const approveSettings = (parts: CustodianParts) =>
   operatorOperation({
     name: 'ApproveSettings',
     input: structure({}),
@@ -38,4 +38,8 @@ async function plan(parts: CustodianParts) {
   if (effects.length === 0)
     throw validationError('No setting awaits approval. Change it first, and reload or restart the server.');
   return { stored, settings, effects };
+}
+
+declare module '../../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof approveSettings> {}
 }

@@ -1,14 +1,14 @@
 import { ensureIdentity, type Identity } from '../../../log/identity.ts';
 import { type ApprovedAction, listActions } from '../../../platform/service/custodians/actions.ts';
 import type { RulesRecord } from '../../../platform/service/custodians/rules.ts';
-import { type OperatorOperation, operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import { structure, text } from '../../../platform/service/operator/shapes.ts';
 import { type GateParts, loadRules } from '../gate.ts';
 
 export type Custodians = Identity & RulesRecord & { readonly actions: readonly ApprovedAction[] };
 
 /** Returns `Custodians` in JSON, because signed statements must keep their form. Without custodians it is `null`. */
-export const describeCustodians = (parts: GateParts): OperatorOperation =>
+export const describeCustodians = (parts: GateParts) =>
   operatorOperation({
     name: 'DescribeCustodians',
     input: structure({}),
@@ -26,3 +26,7 @@ export const describeCustodians = (parts: GateParts): OperatorOperation =>
       return { Custodians: JSON.stringify(found ?? null) };
     },
   });
+
+declare module '../../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof describeCustodians> {}
+}

@@ -3,7 +3,7 @@ import { canonicalJson } from '../../../core/canonical-json.ts';
 import { validationError } from '../../../core/errors.ts';
 import { checkPendingDelays } from '../../../orders/checks.ts';
 import { RULES_ROW, rulesTable } from '../../../platform/service/custodians/rules.ts';
-import { type OperatorOperation, operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import { flag, structure } from '../../../platform/service/operator/shapes.ts';
 import { loadRules, requireEffects } from '../gate.ts';
 import type { CustodianParts } from '../parts.ts';
@@ -17,7 +17,7 @@ interface Input {
 const newRules = async ({ Rules }: Input) => (await import('../rules-file.ts')).parseRules(Rules);
 
 /** Appoints the first custodians, or replaces the rules. No operation removes them. */
-export const putRules = (parts: CustodianParts): OperatorOperation =>
+export const putRules = (parts: CustodianParts) =>
   operatorOperation({
     name: 'PutRules',
     input: structure({ Rules: { type: 'string', max: 16 * 1024 }, First: flag }),
@@ -66,4 +66,8 @@ async function plan(input: Input, parts: CustodianParts) {
     : ['Appoint custodians. This cannot be undone.', ...rulesInWords(rules), ...settingsInWords(settings)];
   if (effects.length === 0) throw validationError('These rules are in force already.');
   return { stored, rules, settings, effects };
+}
+
+declare module '../../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof putRules> {}
 }

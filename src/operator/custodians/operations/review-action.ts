@@ -2,13 +2,13 @@ import { ADDITIONAL_MAX } from '../../../platform/audit/event-body.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { actionTable } from '../../../platform/service/custodians/actions.ts';
 import { rulesTable } from '../../../platform/service/custodians/rules.ts';
-import { type OperatorOperation, operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import { structure, text } from '../../../platform/service/operator/shapes.ts';
 import { copyEventTo, type GateParts, loadRules, noCustodians, signedFile } from '../gate.ts';
 import { refused } from '../quorum.ts';
 
 /** Records a reviewer's signed finding on an approved action. A finding cannot be replaced. */
-export const reviewAction = (parts: GateParts): OperatorOperation =>
+export const reviewAction = (parts: GateParts) =>
   operatorOperation({
     name: 'ReviewAction',
     input: structure({ Finding: signedFile }),
@@ -45,3 +45,7 @@ export const reviewAction = (parts: GateParts): OperatorOperation =>
       return { Reviewer: review.name };
     },
   });
+
+declare module '../../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof reviewAction> {}
+}

@@ -44,12 +44,16 @@ export interface Coverage<Input> {
   newRules?(input: Input): Promise<Rules>;
 }
 
-export interface OperatorOperation extends Operation<unknown, unknown, unknown, RowsChange> {
+export interface OperatorOperation<Name extends string = string, Input = unknown, Output = unknown>
+  extends Operation<unknown, unknown, unknown, RowsChange> {
+  readonly name: Name;
+  /** Carries the types of its JSON for api.ts, and never has a value. */
+  readonly types?: { readonly input: Input; readonly output: Output };
   readonly approval: Coverage<JsonObject> | 'none';
 }
 
-interface Row<Input extends StructureShape, Output extends StructureShape> {
-  readonly name: string;
+interface Row<Name extends string, Input extends StructureShape, Output extends StructureShape> {
+  readonly name: Name;
   readonly input: Input;
   readonly output: Output;
   readonly readOnly: boolean;
@@ -64,15 +68,20 @@ interface Row<Input extends StructureShape, Output extends StructureShape> {
  * Builds an operation. Its input and output types are derived from the shapes, so using a member that is not sent on
  * the wire is a compile error.
  */
-export function operatorOperation<Input extends StructureShape, Output extends StructureShape>(
-  row: Row<Input, Output>,
-): OperatorOperation {
+export function operatorOperation<
+  const Name extends string,
+  Input extends StructureShape,
+  Output extends StructureShape,
+>(
+  row: Row<Name, Input, Output>,
+): NoInfer<OperatorOperation<Name, ValueOf<Input, string>, ValueOf<Output, string>>> {
   const { name, input, output, readOnly } = row;
-  const operation: Operation<unknown, unknown, null, RowsChange> = {
+  return {
     name,
     input,
     output,
     readOnly,
+    approval: row.approval as OperatorOperation['approval'],
     resolve: (_, { account }) => ({
       resolved: null,
       targets: [{ action: `${OPERATOR_SERVICE}:${name}`, resource: '*', account }],
@@ -80,7 +89,6 @@ export function operatorOperation<Input extends StructureShape, Output extends S
     run: (given, call) => row.run(given as ValueOf<Input>, call),
     audit: (given) => shownMembers(given as JsonObject, row.audit),
   };
-  return { ...operation, approval: row.approval } as unknown as OperatorOperation;
 }
 
 function shownMembers(input: JsonObject, members: readonly string[]): JsonObject {

@@ -11,32 +11,32 @@ interface Structure<M extends Members, Optional extends string> extends Structur
   readonly required: readonly Exclude<keyof M & string, Optional>[];
 }
 
-/** The value that a shape describes, as operations take and return it. */
-export type ValueOf<S> = S extends { readonly type: 'structure' }
-  ? StructureValue<S>
+/** The value that a shape describes, as operations take and return it. In JSON, a `Blob` is a string of base64. */
+export type ValueOf<S, Blob = Uint8Array> = S extends { readonly type: 'structure' }
+  ? StructureValue<S, Blob>
   : S extends { readonly type: 'list'; readonly member: infer Member }
-    ? readonly ValueOf<Member>[]
+    ? readonly ValueOf<Member, Blob>[]
     : S extends { readonly type: 'map'; readonly value: infer Value }
-      ? Readonly<Record<string, ValueOf<Value>>>
+      ? Readonly<Record<string, ValueOf<Value, Blob>>>
       : S extends { readonly type: 'string'; readonly enum: readonly (infer Word)[] }
         ? Word
         : S extends { readonly type: 'string' }
           ? string
           : S extends { readonly type: 'blob' }
-            ? Uint8Array
+            ? Blob
             : S extends { readonly type: 'boolean' }
               ? boolean
               : number;
 
-type StructureValue<S> = S extends {
+type StructureValue<S, Blob> = S extends {
   readonly members: infer M;
   readonly required: readonly (infer Required)[];
 }
   ? string extends keyof M
     ? Readonly<Record<string, unknown>>
     : Flat<
-        { readonly [Name in keyof M as Name extends Required ? Name : never]: ValueOf<M[Name]> } & {
-          readonly [Name in keyof M as Name extends Required ? never : Name]?: ValueOf<M[Name]>;
+        { readonly [Name in keyof M as Name extends Required ? Name : never]: ValueOf<M[Name], Blob> } & {
+          readonly [Name in keyof M as Name extends Required ? never : Name]?: ValueOf<M[Name], Blob>;
         }
       >
   : never;

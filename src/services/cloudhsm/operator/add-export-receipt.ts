@@ -6,7 +6,7 @@ import { decodeReceipt, type ExportStatement, readReceipt } from '../../../hsm/p
 import { getAccount } from '../../../platform/auth/accounts.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { noSuchAccount } from '../../../platform/service/operator/not-found.ts';
-import { type OperatorOperation, operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import {
   accountId,
   isoTime,
@@ -45,7 +45,7 @@ const output = structure({
  * Records that an HSM of this server exported a key, so that a later import of the same bytes has its origin. A receipt
  * proves no more than what the HSM signed.
  */
-export const addExportReceipt = ({ rows, clusters }: ReceiptParts): OperatorOperation =>
+export const addExportReceipt = ({ rows, clusters }: ReceiptParts) =>
   operatorOperation({
     name: 'AddExportReceipt',
     input: structure(
@@ -176,3 +176,7 @@ const receiptOf = (
   signed: Buffer.from(signed).toString('base64'),
   from: { clusterId, hsmId, lineage, time, handle },
 });
+
+declare module '../../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof addExportReceipt> {}
+}

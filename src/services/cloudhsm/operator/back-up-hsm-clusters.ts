@@ -1,10 +1,8 @@
 import { ServiceError } from '../../../core/errors.ts';
-import { type OperatorOperation, operatorOperation } from '../../../platform/service/operator/operation.ts';
-import { listOf, structure, type ValueOf } from '../../../platform/service/operator/shapes.ts';
+import { operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { listOf, structure } from '../../../platform/service/operator/shapes.ts';
 import type { ClusterBackups } from './cluster-backups.ts';
 import { savedClusterShape, shownSavedCluster } from './saved-clusters.ts';
-
-export type BackedUpClusters = ValueOf<typeof output>;
 
 const output = structure({
   /** A cluster with a `Problem` was not backed up. */
@@ -12,7 +10,7 @@ const output = structure({
 });
 
 /** Backs up the keys of HSM clusters. The backups stay in the data folder. */
-export const backUpHsmClusters = (clusters: ClusterBackups): OperatorOperation =>
+export const backUpHsmClusters = (clusters: ClusterBackups) =>
   operatorOperation({
     name: 'BackUpHsmClusters',
     input: structure(
@@ -39,3 +37,7 @@ export const backUpHsmClusters = (clusters: ClusterBackups): OperatorOperation =
       return { HsmClusters: shown };
     },
   });
+
+declare module '../../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof backUpHsmClusters> {}
+}

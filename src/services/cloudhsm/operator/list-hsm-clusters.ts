@@ -1,4 +1,4 @@
-import { type OperatorOperation, operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import { count, listOf, structure, text, type ValueOf } from '../../../platform/service/operator/shapes.ts';
 import type { ClusterDirectory, ClusterEntry } from '../directory.ts';
 
@@ -33,7 +33,7 @@ const cluster = structure(
 const output = structure({ Clusters: listOf(cluster) });
 
 /** Lists the addresses of the HSMs of all accounts. A client needs a login as well. */
-export const listHsmClusters = (clusters: Pick<ClusterDirectory, 'everywhere'>): OperatorOperation =>
+export const listHsmClusters = (clusters: Pick<ClusterDirectory, 'everywhere'>) =>
   operatorOperation({
     name: 'ListHsmClusters',
     input: structure({}),
@@ -69,3 +69,7 @@ const shown = ({
     ...(each.identity !== '' && { Identity: each.identity }),
   })),
 });
+
+declare module '../../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof listHsmClusters> {}
+}

@@ -1,6 +1,6 @@
 import { ServiceError } from '../../../core/errors.ts';
 import { SECRETS_TAG } from '../../../core/secrets-tag.ts';
-import { type OperatorOperation, operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import { structure } from '../../../platform/service/operator/shapes.ts';
 import { putCluster } from '../cluster.ts';
 import type { Clusters } from '../clusters.ts';
@@ -10,7 +10,7 @@ import { recordSecretsTag } from '../saved-secrets.ts';
  * Records for the custody report that a cluster's unlock code was saved on the server's machine. It leaves the tags
  * unchanged, because they belong to the tenant and its policies may depend on them.
  */
-export const recordSavedSecrets = (clusters: Pick<Clusters, 'everywhere'>): OperatorOperation =>
+export const recordSavedSecrets = (clusters: Pick<Clusters, 'everywhere'>) =>
   operatorOperation({
     name: 'RecordSavedSecrets',
     input: structure({ ClusterId: { type: 'string', pattern: 'cluster-[2-7a-zA-Z]{11,16}' } }),
@@ -33,3 +33,7 @@ export const recordSavedSecrets = (clusters: Pick<Clusters, 'everywhere'>): Oper
       return {};
     },
   });
+
+declare module '../../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof recordSavedSecrets> {}
+}

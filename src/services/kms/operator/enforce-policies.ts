@@ -1,6 +1,6 @@
 import { enforcementFrom, openEnforcement } from '../../../platform/auth/enforcement.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
-import { type OperatorOperation, operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import { flag, listOf, structure, text, type ValueOf } from '../../../platform/service/operator/shapes.ts';
 import { arnOf, keyTable } from '../key.ts';
 import { alwaysAllows } from '../key-access.ts';
@@ -20,7 +20,7 @@ const output = structure({
 const ACTIONS = ['kms:Encrypt', 'kms:Decrypt', 'kms:GenerateDataKey', 'kms:DescribeKey', 'kms:PutKeyPolicy'];
 
 /** Makes policies apply to root users too. If a key would then refuse its root user, this requires `Accept`. */
-export const enforcePolicies = ({ rows }: Kms): OperatorOperation =>
+export const enforcePolicies = ({ rows }: Kms) =>
   operatorOperation({
     name: 'EnforcePolicies',
     input: structure({ Accept: flag }, ['Accept']),
@@ -42,3 +42,7 @@ export const enforcePolicies = ({ rows }: Kms): OperatorOperation =>
       return { Enforced, WereEnforced, Refusing };
     },
   });
+
+declare module '../../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof enforcePolicies> {}
+}

@@ -1,16 +1,14 @@
 import { aliasArn, assertDefined, keyArn, parseAccountId, parseRegion } from '../../../core/ids.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
-import { type OperatorOperation, operatorOperation } from '../../../platform/service/operator/operation.ts';
-import { listOf, structure, text, type ValueOf } from '../../../platform/service/operator/shapes.ts';
+import { operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { listOf, structure, text } from '../../../platform/service/operator/shapes.ts';
 import { aliasTable } from '../aliases.ts';
 import type { Kms } from '../kms.ts';
-
-export type FoundAliases = ValueOf<typeof output>;
 
 const output = structure({ Aliases: listOf(structure({ Arn: text, KeyArn: text })) });
 
 /** Lists the aliases of all accounts and Regions. The audit commands need them, because events name keys by ARN. */
-export const findAliases = ({ rows }: Pick<Kms, 'rows'>): OperatorOperation =>
+export const findAliases = ({ rows }: Pick<Kms, 'rows'>) =>
   operatorOperation({
     name: 'FindAliases',
     input: structure({}),
@@ -29,3 +27,7 @@ export const findAliases = ({ rows }: Pick<Kms, 'rows'>): OperatorOperation =>
       }),
     }),
   });
+
+declare module '../../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof findAliases> {}
+}

@@ -1,5 +1,5 @@
 import { ServiceError } from '../../../core/errors.ts';
-import { type OperatorOperation, operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import { structure, text } from '../../../platform/service/operator/shapes.ts';
 import { putKey } from '../change.ts';
 import { arnOf, type KeyRecord } from '../key.ts';
@@ -12,7 +12,7 @@ import { findNamedKey } from './find-key.ts';
  * Restores the default policy of a key if no principal can change its policy unconditionally. The event is committed
  * with the change, and journalled under the account that owns the key.
  */
-export const resetKeyPolicy = (kms: Kms): OperatorOperation =>
+export const resetKeyPolicy = (kms: Kms) =>
   operatorOperation({
     name: 'ResetKeyPolicy',
     input: structure({ Key: text }),
@@ -54,4 +54,8 @@ async function requireUnmanageable(key: KeyRecord, kms: Kms): Promise<void> {
       'ValidationException',
       `${manager} can change the policy of ${KeyArn}, so an operator may not reset it.`,
     );
+}
+
+declare module '../../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof resetKeyPolicy> {}
 }

@@ -1,11 +1,11 @@
 import { ServiceError } from '../../../core/errors.ts';
 import { BucketError } from '../../../platform/bucket/errors.ts';
-import { type OperatorOperation, operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import { structure } from '../../../platform/service/operator/shapes.ts';
 import type { BucketUpkeep } from '../model/storage/bucket-upkeep.ts';
 
 /** Lets this server delete unused content again, after a copy of it has used the same prefix. */
-export const claimStorage = (upkeep: BucketUpkeep | undefined): OperatorOperation =>
+export const claimStorage = (upkeep: BucketUpkeep | undefined) =>
   operatorOperation({
     name: 'ClaimStorage',
     input: structure({}),
@@ -22,3 +22,7 @@ export const claimStorage = (upkeep: BucketUpkeep | undefined): OperatorOperatio
       return {};
     },
   });
+
+declare module '../../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof claimStorage> {}
+}

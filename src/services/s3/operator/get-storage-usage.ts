@@ -2,7 +2,7 @@ import { parseAccountId } from '../../../core/ids.ts';
 import { listAccounts } from '../../../platform/auth/accounts.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { noSuchAccount } from '../../../platform/service/operator/not-found.ts';
-import { type OperatorOperation, operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import {
   accountId,
   count,
@@ -45,7 +45,7 @@ const output = structure({
 });
 
 /** Measures the buckets of S3. */
-export const getStorageUsage = (rows: Rows, limits: StorageLimits): OperatorOperation =>
+export const getStorageUsage = (rows: Rows, limits: StorageLimits) =>
   operatorOperation({
     name: 'GetStorageUsage',
     /** Default: all accounts. */
@@ -80,3 +80,7 @@ export const getStorageUsage = (rows: Rows, limits: StorageLimits): OperatorOper
       return { Accounts };
     },
   });
+
+declare module '../../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof getStorageUsage> {}
+}

@@ -2,11 +2,11 @@ import { rootArn } from '../../../core/ids.ts';
 import { type Account, accountTable } from '../../../platform/auth/accounts.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { noSuchAccount } from '../../../platform/service/operator/not-found.ts';
-import { type OperatorOperation, operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import { accountId, count, structure } from '../../../platform/service/operator/shapes.ts';
 
 /** Sets the maximum total size of an account's buckets, volumes and snapshots, in bytes. */
-export const setStorageLimit = (rows: Rows): OperatorOperation =>
+export const setStorageLimit = (rows: Rows) =>
   operatorOperation({
     name: 'SetStorageLimit',
     /** Omitting `Limit` removes the limit. */
@@ -25,3 +25,7 @@ export const setStorageLimit = (rows: Rows): OperatorOperation =>
       return {};
     },
   });
+
+declare module '../../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof setStorageLimit> {}
+}

@@ -1,5 +1,5 @@
 import { ServiceError } from '../../../core/errors.ts';
-import { type OperatorOperation, operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import {
   count,
   isoTime,
@@ -32,7 +32,7 @@ const output = structure(
 );
 
 /** Starts a background check of all S3 objects. Fails with CheckInProgressException if one is running. */
-export const startStorageCheck = (check: StorageCheck): OperatorOperation =>
+export const startStorageCheck = (check: StorageCheck) =>
   operatorOperation({
     name: 'StartStorageCheck',
     input: structure({}),
@@ -47,7 +47,7 @@ export const startStorageCheck = (check: StorageCheck): OperatorOperation =>
   });
 
 /** Returns the state of the latest check. Fails with NotFoundException if none has run since the server started. */
-export const describeStorageCheck = (check: StorageCheck): OperatorOperation =>
+export const describeStorageCheck = (check: StorageCheck) =>
   operatorOperation({
     name: 'DescribeStorageCheck',
     input: structure({}),
@@ -72,3 +72,8 @@ export const describeStorageCheck = (check: StorageCheck): OperatorOperation =>
       };
     },
   });
+
+declare module '../../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof startStorageCheck> {}
+  interface OperatorApi extends ApiOf<typeof describeStorageCheck> {}
+}

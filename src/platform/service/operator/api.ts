@@ -1,0 +1,52 @@
+/**
+ * The types of the operator's API, as commands see it. Nothing here exists at run time, so a command is checked against
+ * an operation's shapes without loading the operation or its service.
+ */
+import type { OperatorOperation } from './operation.ts';
+
+/**
+ * The input and output of each operation, by name. It is empty here: the code that defines operations adds them, with
+ *
+ *     declare module '.../platform/service/operator/api.ts' {
+ *       interface OperatorApi extends ApiOf<typeof createAccount> {}
+ *     }
+ */
+export interface OperatorApi extends Record<never, never> {}
+
+/** The entries for a function that returns one operation, or a list of them. */
+export type ApiOf<Factory extends (...parts: never) => OperatorOperation | readonly OperatorOperation[]> = {
+  // An operation whose type was erased is left out, because it would make every name valid.
+  readonly [One in Each<ReturnType<Factory>> as string extends One['name']
+    ? never
+    : One['name']]: NonNullable<One['types']>;
+};
+
+type Each<Made> = Extract<Made extends readonly (infer One)[] ? One : Made, OperatorOperation>;
+
+export type OperatorName = keyof OperatorApi;
+export type OperatorOutput<Name extends OperatorName> = OperatorApi[Name]['output'];
+
+/** An optional member may be undefined, because JSON omits it. */
+export type OperatorInput<Name extends OperatorName> = MayBeUndefined<OperatorApi[Name]['input']>;
+
+type MayBeUndefined<Input> = {
+  [Member in keyof Input]: undefined extends Input[Member] ? Input[Member] | undefined : Input[Member];
+};
+
+/**
+ * The type of a parameter that takes an operation's input, and infers `Given` from the argument. The server ignores
+ * unknown members, and TypeScript reports them only in a plain literal. This also finds them in a spread or a variable.
+ */
+export type ExactInput<Name extends OperatorName, Given> = Given &
+  NoInfer<OperatorInput<Name> & WithoutUnknown<Given, OperatorInput<Name>>>;
+
+/** Gives each member that `Wanted` lacks the type `never`, at any depth. */
+type WithoutUnknown<Given, Wanted> = Given extends string
+  ? Given
+  : Given extends readonly (infer Item)[]
+    ? readonly WithoutUnknown<Item, Wanted extends readonly (infer WantedItem)[] ? WantedItem : never>[]
+    : {
+        [Member in keyof Given]: Member extends keyof Wanted
+          ? WithoutUnknown<Given[Member], NonNullable<Wanted[Member]>>
+          : never;
+      };
