@@ -9,14 +9,8 @@ import { registerVersion } from './cli/version.ts';
 import { assertDefined } from './core/ids.ts';
 import { findUntrustedPart } from './core/trusted-path.ts';
 import { backupBucket } from './settings/backup.ts';
-import {
-  IN_MEMORY,
-  loadSettings,
-  type SettingRow,
-  type Settings,
-  SettingsError,
-  settingRows,
-} from './settings/settings.ts';
+import { loadSettings, type SettingRow, type Settings, SettingsError } from './settings/settings.ts';
+import { IN_MEMORY, settingRows } from './settings/table.ts';
 
 const { argv, env } = process;
 // Node would open its debugger at this signal, on a port that is open to every user of the machine.

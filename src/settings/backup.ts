@@ -12,6 +12,8 @@ export const backupRows: readonly SettingRow[] = [
     default: '',
     defaultText: 'none',
     parse: optionalFolderOrBucket,
+    needsApproval: false,
+    isShared: false,
   }),
   row('backupEndpoint', {
     takes: '<url>',
@@ -19,12 +21,16 @@ export const backupRows: readonly SettingRow[] = [
     default: '',
     defaultText: 'none',
     parse: optionalEndpoint,
+    needsApproval: false,
+    isShared: false,
   }),
   row('backupRegion', {
     takes: '<name>',
     description: 'the Region of that bucket',
     default: 'us-east-1',
     parse: storeRegion,
+    needsApproval: false,
+    isShared: false,
   }),
   row('backupCa', {
     takes: '<file>',
@@ -32,6 +38,8 @@ export const backupRows: readonly SettingRow[] = [
     default: '',
     defaultText: 'the usual public ones',
     parse: optionalPath,
+    needsApproval: false,
+    isShared: false,
   }),
   row('backupCredentials', {
     takes: '<file>',
@@ -39,6 +47,8 @@ export const backupRows: readonly SettingRow[] = [
     default: '',
     defaultText: 'AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY',
     parse: optionalPath,
+    needsApproval: false,
+    isShared: false,
   }),
   row('backupDays', {
     takes: '<days>',
@@ -47,6 +57,7 @@ export const backupRows: readonly SettingRow[] = [
     parse: integer(0, 3_650),
     reloads: true,
     needsApproval: true,
+    isShared: false,
   }),
   row('backupOutage', {
     takes: '<refuse|continue>',
@@ -54,6 +65,8 @@ export const backupRows: readonly SettingRow[] = [
     default: 'refuse',
     parse: oneOf(['refuse', 'continue']),
     reloads: true,
+    needsApproval: false,
+    isShared: false,
   }),
 ];
 

@@ -33,6 +33,8 @@ export const consoleRows: readonly SettingRow[] = [
     default: '',
     defaultText: '127.0.0.1:4567; off if --listen has port 0',
     parse: (raw, folder) => (raw === '' ? null : raw === 'off' ? raw : listenAddress(raw, folder)),
+    needsApproval: false,
+    isShared: false,
   }),
   row('consoleUrl', {
     takes: '<url>',
@@ -42,24 +44,31 @@ export const consoleRows: readonly SettingRow[] = [
     parse: secureOrigin,
     // The page at this address receives the sign-in links of all tenants.
     needsApproval: true,
+    isShared: false,
   }),
   row('consoleOidcIssuer', {
     ...none,
     takes: '<url>',
     description: 'the one of --web-identity-issuers with which users can sign in to the console',
     parse: (raw, folder) => (raw === '' ? null : (issuers([raw], folder)[0] ?? null)),
+    needsApproval: false,
+    isShared: false,
   }),
   row('consoleOidcClient', {
     ...none,
     takes: '<id>',
     description: "the console's client id at that issuer",
     parse: optionalText,
+    needsApproval: false,
+    isShared: false,
   }),
   row('consoleOidcRole', {
     ...none,
     takes: '<arn>',
     description: 'the role that the sign-in page suggests',
     parse: optionalText,
+    needsApproval: false,
+    isShared: false,
   }),
 ];
 

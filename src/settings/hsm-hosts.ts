@@ -77,6 +77,8 @@ export const hsmHostRows: readonly SettingRow[] = [
     default: '',
     defaultText: 'this machine',
     parse: (raw, folder) => (raw === '' ? null : listenAddress(raw, folder)),
+    needsApproval: false,
+    isShared: false,
   }),
   row('hsmHostKey', {
     takes: '<file>',
@@ -84,6 +86,8 @@ export const hsmHostRows: readonly SettingRow[] = [
     default: (data) => join(data, 'hsm-host-key'),
     defaultText: '<data>/hsm-host-key',
     parse: path,
+    needsApproval: false,
+    isShared: false,
   }),
   row('hsmHosts', {
     takes: '<yaml>',
@@ -92,6 +96,8 @@ export const hsmHostRows: readonly SettingRow[] = [
     default: '[]',
     defaultText: 'none',
     parse: hostList,
+    needsApproval: false,
+    isShared: false,
   }),
 ];
 

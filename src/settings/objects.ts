@@ -16,6 +16,8 @@ export const objectRows: readonly SettingRow[] = [
       if (raw === '' || isBucketUrl(String(raw))) return optionalFolderOrBucket(raw, folder);
       throw new NotAllowed('s3://BUCKET/PREFIX');
     },
+    needsApproval: false,
+    isShared: false,
   }),
   row('objectsEndpoint', {
     takes: '<url>',
@@ -23,12 +25,16 @@ export const objectRows: readonly SettingRow[] = [
     default: '',
     defaultText: 'none',
     parse: optionalEndpoint,
+    needsApproval: false,
+    isShared: false,
   }),
   row('objectsRegion', {
     takes: '<name>',
     description: 'Region of the bucket for --objects',
     default: 'us-east-1',
     parse: storeRegion,
+    needsApproval: false,
+    isShared: false,
   }),
   row('objectsCa', {
     takes: '<file>',
@@ -36,6 +42,8 @@ export const objectRows: readonly SettingRow[] = [
     default: '',
     defaultText: 'the usual authorities',
     parse: optionalPath,
+    needsApproval: false,
+    isShared: false,
   }),
   row('objectsCredentials', {
     takes: '<file>',
@@ -43,6 +51,8 @@ export const objectRows: readonly SettingRow[] = [
     default: '',
     defaultText: 'none',
     parse: optionalPath,
+    needsApproval: false,
+    isShared: false,
   }),
 ];
 

@@ -1,6 +1,7 @@
 /** Which settings a reload changes in a running server, and which need a restart. */
 import { isDeepStrictEqual } from 'node:util';
-import { type Settings, settingRows } from './settings.ts';
+import type { Settings } from './settings.ts';
+import { settingRows } from './table.ts';
 
 export interface Reload {
   /** The settings that apply from now on. */

@@ -17,11 +17,11 @@ export interface SettingRow {
   /** Whether a running server applies a new value (reload.ts). */
   readonly reloads: boolean;
   /** Whether a change could give access or erase evidence, so that custodians must approve it. */
-  readonly needsApproval?: true;
+  readonly needsApproval: boolean;
   /** Whether the value may contain a password, so that no message may repeat it. */
   readonly isSecret?: true;
   /** Whether all nodes of a database obey one value (front/shared-settings.ts). */
-  readonly isShared?: true;
+  readonly isShared: boolean;
 }
 
 type RowFacts<N extends keyof Settings> = Pick<

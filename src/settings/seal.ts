@@ -25,6 +25,8 @@ export const sealRows: readonly SettingRow[] = [
     default: (data) => join(data, 'seal'),
     defaultText: '<data>/seal',
     parse: path,
+    needsApproval: false,
+    isShared: false,
   }),
   row('sealCommand', {
     takes: '<command>',
@@ -33,6 +35,8 @@ export const sealRows: readonly SettingRow[] = [
     defaultText: 'none',
     parse: optionalText,
     reloads: true,
+    needsApproval: false,
+    isShared: false,
   }),
   row('sealPkcs11', {
     takes: '<uri>',
@@ -41,5 +45,7 @@ export const sealRows: readonly SettingRow[] = [
     defaultText: 'none',
     parse: optionalKeyUri,
     reloads: true,
+    needsApproval: false,
+    isShared: false,
   }),
 ];

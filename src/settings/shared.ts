@@ -10,8 +10,8 @@ import { TaskQueue } from '../core/task-queue.ts';
 import { retryConflicts } from '../platform/database/conflict.ts';
 import type { FrontRows, RowsChange, Stored } from '../platform/database/rows-contract.ts';
 import type { LiveSettings } from './live.ts';
-import { settingRows } from './settings.ts';
 import { SHARED_SETTINGS_ROW as ROW, sharedSettingsTable as table } from './shared-row.ts';
+import { settingRows } from './table.ts';
 
 const shared = settingRows.filter(({ isShared }) => isShared);
 /** This setting names a file, so the row has its content. */

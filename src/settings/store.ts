@@ -41,6 +41,8 @@ export const storeRows: readonly SettingRow[] = [
     defaultText: 'SQLite in the data folder',
     parse: optionalDatabase,
     isSecret: true,
+    needsApproval: false,
+    isShared: false,
   }),
   row('storePasswordFile', {
     takes: '<file>',
@@ -48,6 +50,8 @@ export const storeRows: readonly SettingRow[] = [
     default: '',
     defaultText: 'the password in the URL',
     parse: optionalPath,
+    needsApproval: false,
+    isShared: false,
   }),
   row('acceptLostCommit', {
     takes: '<id>',
@@ -55,6 +59,8 @@ export const storeRows: readonly SettingRow[] = [
     default: '',
     defaultText: 'none',
     parse: optionalCommit,
+    needsApproval: false,
+    isShared: false,
   }),
   row('storeSize', {
     takes: '<size>',
@@ -62,6 +68,7 @@ export const storeRows: readonly SettingRow[] = [
     default: '0',
     defaultText: 'not known',
     parse: optionalSize,
+    needsApproval: false,
     isShared: true,
     reloads: true,
   }),
@@ -70,6 +77,8 @@ export const storeRows: readonly SettingRow[] = [
     description: 'run so many nodes on one port, to use more cores; needs --store and Linux',
     default: '1',
     parse: integer(1, 64),
+    needsApproval: false,
+    isShared: false,
   }),
 ];
 

@@ -11,6 +11,8 @@ export const volumeRows: readonly SettingRow[] = [
     default: '',
     defaultText: 'port 10809 on the host of --listen',
     parse: (raw, folder) => (raw === '' ? null : listenAddress(raw, folder)),
+    needsApproval: false,
+    isShared: false,
   }),
   row('volumeHost', {
     takes: '<host:port>',
@@ -20,6 +22,7 @@ export const volumeRows: readonly SettingRow[] = [
     parse: (raw, folder) => (raw === '' ? null : listenAddress(raw, folder)),
     // That machine gets the data keys of volumes.
     needsApproval: true,
+    isShared: false,
   }),
   row('volumeHostKey', {
     takes: '<file>',
@@ -27,6 +30,8 @@ export const volumeRows: readonly SettingRow[] = [
     default: (data) => join(data, 'volume-host-key'),
     defaultText: '<data>/volume-host-key',
     parse: path,
+    needsApproval: false,
+    isShared: false,
   }),
 ];
 

@@ -30,5 +30,6 @@ export const witnessesRow = row('witnesses', {
   defaultText: 'none',
   parse: witnesses,
   reloads: true,
+  needsApproval: false,
   isShared: true,
 });

@@ -26,6 +26,8 @@ export const xksRows: readonly SettingRow[] = [
     takes: '<host:port>',
     description: 'where AWS KMS calls the XKS proxies; nothing else is served there',
     parse: (raw, folder) => (raw === '' ? null : listenAddress(raw, folder)),
+    needsApproval: false,
+    isShared: false,
   }),
   row('xksUrl', {
     takes: '<url>',
@@ -35,22 +37,34 @@ export const xksRows: readonly SettingRow[] = [
     parse: httpsOrigin,
     // Tenants send their provider to this address.
     needsApproval: true,
+    isShared: false,
   }),
   row('xksTlsCert', {
     ...file,
     description: 'its certificate and chain, PEM; read again when it changes',
     defaultText: 'that of the API',
+    needsApproval: false,
+    isShared: false,
   }),
-  row('xksTlsKey', { ...file, description: 'the private key of that certificate, PEM' }),
+  row('xksTlsKey', {
+    ...file,
+    description: 'the private key of that certificate, PEM',
+    needsApproval: false,
+    isShared: false,
+  }),
   row('xksClientCa', {
     ...file,
     description: 'require a client certificate from one of these authorities, PEM',
+    needsApproval: false,
+    isShared: false,
   }),
   row('xksClientName', {
     ...none,
     takes: '<name>',
     description: 'the name that the client certificate must have',
     parse: hostName,
+    needsApproval: false,
+    isShared: false,
   }),
 ];
 

@@ -5,7 +5,8 @@ import { test } from 'node:test';
 import { verifierKey } from '../../src/core/tlog/note.ts';
 import { flag } from '../../src/settings/parsers.ts';
 import { NotAllowed } from '../../src/settings/problems.ts';
-import { freezeSettings, loadSettings, type Settings, settingRows } from '../../src/settings/settings.ts';
+import { freezeSettings, loadSettings, type Settings } from '../../src/settings/settings.ts';
+import { settingRows } from '../../src/settings/table.ts';
 import { file, folder, load, problems } from './settings-fixture.ts';
 
 const witness = (name: string) => `${verifierKey('witness', name, Buffer.alloc(32)).text} https://${name}`;

@@ -6,7 +6,7 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { settingRows } from '../../src/settings/settings.ts';
+import { settingRows } from '../../src/settings/table.ts';
 import { readCredentials, root } from '../clients/environment.ts';
 import { runShell, shellBlocks } from '../support/documents.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { delimiter, join } from 'node:path';
 import { test } from 'node:test';
 import { parseAllDocuments } from 'yaml';
-import { settingRows } from '../../src/settings/settings.ts';
+import { settingRows } from '../../src/settings/table.ts';
 import { python, root } from '../clients/environment.ts';
 import { projectFiles, read } from '../house/source.ts';
 import { programEnvironment } from '../support/environment.ts';

@@ -10,7 +10,7 @@ import { rulesTable } from '../../platform/service/custodians/rules.ts';
 import { type EventParts, encodeServerEvent } from '../../platform/service/server-event.ts';
 import type { Domain } from '../../seal/domain-keys/domain.ts';
 import type { StartContext } from '../../server/front/store-and-journal.ts';
-import { settingRows } from '../../settings/settings.ts';
+import { settingRows } from '../../settings/table.ts';
 import { loadRules } from './gate.ts';
 import type { CustodianParts } from './parts.ts';
 
