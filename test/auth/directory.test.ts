@@ -42,3 +42,20 @@ test('an IAM call does not act on a user who was created after it was authorised
   await rows.commit((await directory.create('user', user)).change);
   await assert.rejects(async () => operation.run(input, call, resolved), { code: /^NoSuchEntity/ });
 });
+
+test('the event of an IAM call names its own resource, not those of further permissions', async (t) => {
+  const { rows, close } = await openWorld({});
+  t.after(close);
+  const { operations } = buildService(iamService, { rows } as unknown as Iam);
+  const call = { account: FIRST_ACCOUNT, caller: {}, record: { resources: [] } } as unknown as Call;
+  const input = { InstanceProfileName: 'web', RoleName: 'reader' };
+  const resolution = await operations.get('AddRoleToInstanceProfile')?.resolve(input, call);
+  const [profile, role] = ['instance-profile/web', 'role/reader'].map(
+    (name) => `arn:aws:iam::${FIRST_ACCOUNT}:${name}`,
+  );
+  assert.deepEqual(
+    resolution?.targets.map(({ resource }) => resource),
+    [profile, role],
+  );
+  assert.deepEqual(call.record.resources, [profile]);
+});

@@ -7,7 +7,7 @@ import { operations as kmsModel } from '../../src/core/shapes/kms.ts';
 import type { OperationModel } from '../../src/core/shapes/operation-model.ts';
 import { operations as stsModel } from '../../src/core/shapes/sts.ts';
 import { cloudHsmService } from '../../src/services/cloudhsm/index.ts';
-import { operationTable as iamTable } from '../../src/services/iam/operation-table.ts';
+import { operations as iamOperations } from '../../src/services/iam/operation-table.ts';
 import { kmsService } from '../../src/services/kms/index.ts';
 import * as kmsOperations from '../../src/services/kms/operations/index.ts';
 import type { S3Operation } from '../../src/services/s3/operation.ts';
@@ -135,7 +135,7 @@ export async function iamSamples(call: AnyCall): Promise<Sample[]> {
   const api = {
     service: 'iam',
     model: iamModel,
-    built: iamTable.keys(),
+    built: iamOperations.map(({ name }) => name),
     members,
     variants: Object.fromEntries(creations.map((name) => [name, [names('new')]])),
     actions: { AddRoleToInstanceProfile: ['AddRoleToInstanceProfile', 'PassRole'] },

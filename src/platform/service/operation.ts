@@ -1,5 +1,5 @@
 /** Defines operations whose input and output are typed by the service's model. */
-import type { Call, Operation, Resolution } from '../../core/call.ts';
+import type { Call, Operation, Resolution, Target } from '../../core/call.ts';
 import type { MaybePromise } from '../../core/maybe-promise.ts';
 import type { InputOf, Model, NameIn, OutputOf } from '../../core/shapes/operation-model.ts';
 import type { Fields } from '../api/services.ts';
@@ -29,14 +29,15 @@ export type OperationRequest = readonly [operation: string | OperationRow<unknow
 
 /**
  * Returns what a call must be authorised for; resolvers.ts has the usual ones. `resolved` is called only after
- * authorisation, so it may reveal that a resource is missing.
+ * authorisation, so it may reveal that a resource is missing. The event names the resources of `journalled`, by default
+ * those of all targets.
  */
 export type Resolver<Input, Found, Deps> = (
   input: Input,
   call: ServiceCall,
   deps: Deps,
   action: string,
-) => MaybePromise<Resolution<() => Found>>;
+) => MaybePromise<Resolution<() => Found> & { readonly journalled?: readonly Target[] }>;
 
 interface TypedRow<Input, Output, Found, Deps>
   extends Omit<OperationRow<Deps, keyof Input & string>, 'name' | 'bind'> {
@@ -57,7 +58,7 @@ export const operationsOf =
       async resolve(input, call) {
         const resolution = await on(input, call, deps, action);
         const { resources } = call.record;
-        for (const { resource } of resolution.targets)
+        for (const { resource } of resolution.journalled ?? resolution.targets)
           if (resource !== '*' && !resources.includes(resource)) resources.push(resource);
         return resolution;
       },

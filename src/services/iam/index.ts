@@ -6,9 +6,9 @@ import { commonFaults } from '../../platform/api/errors.ts';
 import { Directory } from '../../platform/auth/directory/directory.ts';
 import { defineService } from '../../platform/service/definition.ts';
 import type { Platform } from '../../platform/service/platform.ts';
-import { operations } from './behaviour.ts';
 import { effects } from './effects.ts';
 import type { Iam } from './iam.ts';
+import { operations } from './operation-table.ts';
 
 export const iamService = defineService({
   name: 'iam',

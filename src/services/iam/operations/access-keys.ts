@@ -1,14 +1,6 @@
 /** IAM API reference: access keys. Only an account's root can manage the root access keys. */
 
-import type {
-  CreateAccessKeyRequest,
-  CreateAccessKeyResponse,
-  DeleteAccessKeyRequest,
-  GetAccessKeyLastUsedRequest,
-  ListAccessKeysRequest,
-  ListAccessKeysResponse,
-  UpdateAccessKeyRequest,
-} from '../../../core/shapes/iam.ts';
+import type { GetAccessKeyLastUsedRequest } from '../../../core/shapes/iam.ts';
 import {
   type AccessKey,
   accessKeyDeletion,
@@ -22,11 +14,12 @@ import { alreadyExists, limitExceeded, noSuchEntity } from '../../../platform/au
 import type { RowsChange, Stored } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
-import type { IamRow } from '../handler.ts';
 import type { Iam, IamCall } from '../iam.ts';
+import { operation } from '../operation.ts';
 import { pageOfList } from '../paging.ts';
+import { byArn } from '../resolvers.ts';
 import { limits } from '../rules.ts';
-import { onUserOrCaller } from './user-or-caller.ts';
+import { userOrCaller } from './user-or-caller.ts';
 
 type User = StoredEntity<'user'>;
 
@@ -63,9 +56,10 @@ async function touchAccount({ account }: IamCall, { rows }: Iam): Promise<RowsCh
 }
 
 /** This response is the only place where the secret is ever revealed. */
-export const createAccessKey = onUserOrCaller<CreateAccessKeyRequest, CreateAccessKeyResponse>(
-  false,
-  async (_input, user, call, iam) => {
+export const createAccessKey = operation('CreateAccessKey', {
+  on: userOrCaller,
+  readOnly: false,
+  async run(_input, call, user, iam) {
     const { directory, engine, clock } = iam;
     // Read the account row before counting, so that a key created in between causes a conflict.
     const touched = user === undefined ? await touchAccount(call, iam) : {};
@@ -97,28 +91,31 @@ export const createAccessKey = onUserOrCaller<CreateAccessKeyRequest, CreateAcce
       },
     };
   },
-);
+});
 
-export const updateAccessKey = onUserOrCaller<UpdateAccessKeyRequest, void>(
-  false,
-  async ({ AccessKeyId, Status }, user, call, iam) => {
+export const updateAccessKey = operation('UpdateAccessKey', {
+  on: userOrCaller,
+  readOnly: false,
+  async run({ AccessKeyId, Status }, call, user, iam) {
     const stored = await requireKey(AccessKeyId, user, call, iam);
     const status = Status === 'Active' ? 'Active' : 'Inactive';
     await call.commit(accessKeyTable.update(stored, { ...stored.value, status }));
   },
-);
+});
 
-export const deleteAccessKey = onUserOrCaller<DeleteAccessKeyRequest, void>(
-  false,
-  async ({ AccessKeyId }, user, call, iam) => {
+export const deleteAccessKey = operation('DeleteAccessKey', {
+  on: userOrCaller,
+  readOnly: false,
+  async run({ AccessKeyId }, call, user, iam) {
     const key = await requireKey(AccessKeyId, user, call, iam);
     await call.commit(await accessKeyDeletion(key, iam.directory));
   },
-);
+});
 
-export const listAccessKeys = onUserOrCaller<ListAccessKeysRequest, ListAccessKeysResponse>(
-  true,
-  async (input, user, call, iam) => {
+export const listAccessKeys = operation('ListAccessKeys', {
+  on: userOrCaller,
+  readOnly: true,
+  async run(input, call, user, iam) {
     const keys = await keysOf(user, call, iam);
     const { items, ...page } = await pageOfList(input, keys, ({ id }) => id);
     const shown = items.map(({ id, value }) => ({
@@ -129,17 +126,17 @@ export const listAccessKeys = onUserOrCaller<ListAccessKeysRequest, ListAccessKe
     }));
     return { AccessKeyMetadata: shown, ...page };
   },
-);
+});
 
 /** Another account's key is reported as nonexistent. */
-export const getAccessKeyLastUsed: IamRow = {
-  readOnly: true,
-  async resource({ AccessKeyId }: GetAccessKeyLastUsedRequest, call, { rows, directory }) {
+export const getAccessKeyLastUsed = operation('GetAccessKeyLastUsed', {
+  on: byArn(async ({ AccessKeyId }: GetAccessKeyLastUsedRequest, call, { rows, directory }) => {
     const key = await rows.get(accessKeyTable, AccessKeyId);
     const user = key?.value.user === undefined ? undefined : await directory.byId('user', key.value.user);
     return user?.value.account === call.account ? entityArn('user', user.value) : '*';
-  },
-  async run({ AccessKeyId }: GetAccessKeyLastUsedRequest, call, { rows, directory, lastUse }) {
+  }),
+  readOnly: true,
+  async run({ AccessKeyId }, call, _found, { rows, directory, lastUse }) {
     const key = await rows.get(accessKeyTable, AccessKeyId);
     if (key?.value.account !== call.account)
       throw noSuchEntity(`The Access Key with id ${AccessKeyId} cannot be found.`);
@@ -154,4 +151,4 @@ export const getAccessKeyLastUsed: IamRow = {
       },
     };
   },
-};
+});

@@ -1,15 +1,6 @@
 /** IAM API reference: the account's alias, its summary and its authorization details. */
 
 import type { AccountId } from '../../../core/ids.ts';
-import type {
-  CreateAccountAliasRequest,
-  DeleteAccountAliasRequest,
-  GetAccountAuthorizationDetailsRequest,
-  GetAccountAuthorizationDetailsResponse,
-  GetAccountSummaryResponse,
-  ListAccountAliasesRequest,
-  ListAccountAliasesResponse,
-} from '../../../core/shapes/iam.ts';
 import { accountTable } from '../../../platform/auth/accounts.ts';
 import { type Directory, nameTable } from '../../../platform/auth/directory/directory.ts';
 import type { EntityKind, Role, User } from '../../../platform/auth/directory/entity.ts';
@@ -25,9 +16,10 @@ import {
   showUser,
   showVersion,
 } from '../entity-responses.ts';
-import { onAccount } from '../handler.ts';
 import type { Iam } from '../iam.ts';
+import { operation } from '../operation.ts';
 import { pageOfList } from '../paging.ts';
+import { wholeAccount } from '../resolvers.ts';
 import { limits } from '../rules.ts';
 import { keysOf } from './access-keys.ts';
 import { usedAwsPolicies } from './managed-policies.ts';
@@ -40,9 +32,10 @@ export async function requireAccount({ rows }: Iam, id: AccountId) {
 }
 
 /** Aliases are unique across the server. A new alias replaces the account's old one. */
-export const createAccountAlias = onAccount<CreateAccountAliasRequest, void>(
-  false,
-  async ({ AccountAlias: alias }, call, iam) => {
+export const createAccountAlias = operation('CreateAccountAlias', {
+  on: wholeAccount,
+  readOnly: false,
+  async run({ AccountAlias: alias }, call, _found, iam) {
     const account = await requireAccount(iam, call.account);
     const taken = await iam.rows.get(nameTable, `alias/${alias}`);
     if (taken?.value.id === call.account) return;
@@ -57,11 +50,12 @@ export const createAccountAlias = onAccount<CreateAccountAliasRequest, void>(
       ),
     );
   },
-);
+});
 
-export const deleteAccountAlias = onAccount<DeleteAccountAliasRequest, void>(
-  false,
-  async ({ AccountAlias: alias }, call, iam) => {
+export const deleteAccountAlias = operation('DeleteAccountAlias', {
+  on: wholeAccount,
+  readOnly: false,
+  async run({ AccountAlias: alias }, call, _found, iam) {
     const account = await requireAccount(iam, call.account);
     const { value } = account;
     const name = await iam.rows.get(nameTable, `alias/${alias}`);
@@ -74,15 +68,16 @@ export const deleteAccountAlias = onAccount<DeleteAccountAliasRequest, void>(
       ),
     );
   },
-);
+});
 
-export const listAccountAliases = onAccount<ListAccountAliasesRequest, ListAccountAliasesResponse>(
-  true,
-  async (_input, { account }, iam) => {
+export const listAccountAliases = operation('ListAccountAliases', {
+  on: wholeAccount,
+  readOnly: true,
+  async run(_input, { account }, _found, iam) {
     const { alias } = (await requireAccount(iam, account)).value;
     return { AccountAliases: alias == null ? [] : [alias], IsTruncated: false };
   },
-);
+});
 
 async function countOf(directory: Directory, account: AccountId, kind: EntityKind): Promise<number> {
   let count = 0;
@@ -90,9 +85,10 @@ async function countOf(directory: Directory, account: AccountId, kind: EntityKin
   return count;
 }
 
-export const getAccountSummary = onAccount<unknown, GetAccountSummaryResponse>(
-  true,
-  async (_input, call, iam) => {
+export const getAccountSummary = operation('GetAccountSummary', {
+  on: wholeAccount,
+  readOnly: true,
+  async run(_input, call, _found, iam) {
     const count = (kind: EntityKind) => countOf(iam.directory, call.account, kind);
     return {
       SummaryMap: {
@@ -123,7 +119,7 @@ export const getAccountSummary = onAccount<unknown, GetAccountSummaryResponse>(
       },
     };
   },
-);
+});
 
 type Detail = readonly [
   'Group' | 'Role' | 'User' | 'LocalManagedPolicy' | 'AWSManagedPolicy',
@@ -202,20 +198,21 @@ async function groupNames(directory: Directory, user: User): Promise<readonly st
  * AWS's own policies are listed if they are in use, because auditing tools read the documents of all attached
  * policies.
  */
-export const getAccountAuthorizationDetails = onAccount<
-  GetAccountAuthorizationDetailsRequest,
-  GetAccountAuthorizationDetailsResponse
->(true, async (input, { account }, iam) => {
-  const all = await Array.fromAsync(details(iam, account));
-  const wanted = all.filter(([kind]) => input.Filter === undefined || input.Filter.includes(kind));
-  const { items, ...page } = await pageOfList(input, wanted, ([kind, name]) => `${kind}/${name}`);
-  const showAll = (kind: Detail[0]) =>
-    Promise.all(items.filter(([each]) => each === kind).map(([, , show]) => show()));
-  return {
-    GroupDetailList: await showAll('Group'),
-    RoleDetailList: await showAll('Role'),
-    UserDetailList: await showAll('User'),
-    Policies: [...(await showAll('AWSManagedPolicy')), ...(await showAll('LocalManagedPolicy'))],
-    ...page,
-  };
+export const getAccountAuthorizationDetails = operation('GetAccountAuthorizationDetails', {
+  on: wholeAccount,
+  readOnly: true,
+  async run(input, { account }, _found, iam) {
+    const all = await Array.fromAsync(details(iam, account));
+    const wanted = all.filter(([kind]) => input.Filter === undefined || input.Filter.includes(kind));
+    const { items, ...page } = await pageOfList(input, wanted, ([kind, name]) => `${kind}/${name}`);
+    const showAll = (kind: Detail[0]) =>
+      Promise.all(items.filter(([each]) => each === kind).map(([, , show]) => show()));
+    return {
+      GroupDetailList: await showAll('Group'),
+      RoleDetailList: await showAll('Role'),
+      UserDetailList: await showAll('User'),
+      Policies: [...(await showAll('AWSManagedPolicy')), ...(await showAll('LocalManagedPolicy'))],
+      ...page,
+    };
+  },
 });

@@ -3,15 +3,12 @@
  * computed when it is read, so it is always ready and current.
  */
 import { rootArn } from '../../../core/ids.ts';
-import type {
-  GenerateCredentialReportResponse,
-  GetCredentialReportResponse,
-} from '../../../core/shapes/iam.ts';
 import type { AccessKey } from '../../../platform/auth/access-keys.ts';
 import { entityArn } from '../../../platform/auth/directory/entity.ts';
 import type { Stored } from '../../../platform/database/rows-contract.ts';
-import { onAccount } from '../handler.ts';
 import type { Iam } from '../iam.ts';
+import { operation } from '../operation.ts';
+import { wholeAccount } from '../resolvers.ts';
 import { keysOf } from './access-keys.ts';
 import { requireAccount } from './account.ts';
 
@@ -31,13 +28,18 @@ const ROOT_LOGIN = ['false', 'no_information', 'not_supported', 'not_supported',
 const USER_LOGIN = ['false', NONE, NONE, NONE, 'false'];
 const CERTIFICATES = ['false', NONE, 'false', NONE];
 
-export const generateCredentialReport = onAccount<unknown, GenerateCredentialReportResponse>(true, () => ({
-  State: 'COMPLETE',
-}));
+export const generateCredentialReport = operation('GenerateCredentialReport', {
+  on: wholeAccount,
+  readOnly: true,
+  run: () => ({
+    State: 'COMPLETE',
+  }),
+});
 
-export const getCredentialReport = onAccount<unknown, GetCredentialReportResponse>(
-  true,
-  async (_input, call, iam) => {
+export const getCredentialReport = operation('GetCredentialReport', {
+  on: wholeAccount,
+  readOnly: true,
+  async run(_input, call, _found, iam) {
     const { value: account } = await requireAccount(iam, call.account);
     const root = ['<root_account>', rootArn(account.id), formatTime(account.created), ...ROOT_LOGIN];
     const lines = [HEADER.join(), await formatLine(root, await keysOf(undefined, call, iam), iam)];
@@ -49,7 +51,7 @@ export const getCredentialReport = onAccount<unknown, GetCredentialReportRespons
     }
     return { Content: Buffer.from(lines.join('\n')), ReportFormat: 'text/csv', GeneratedTime: call.time };
   },
-);
+});
 
 type Key = Stored<AccessKey>;
 

@@ -12,37 +12,37 @@ import {
 } from '../../../platform/auth/directory/policy-reference.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { encodeDocument, showAttached } from '../entity-responses.ts';
-import { type IamRow, onNamed } from '../handler.ts';
 import { requireIdentityPolicy } from '../identity-policy.ts';
-import { type PageRequest, pageOfList, policyKey } from '../paging.ts';
+import { operation } from '../operation.ts';
+import { pageOfList, policyKey } from '../paging.ts';
+import { entityNamedBy } from '../resolvers.ts';
 import { limits, releasePolicy, requireInlinePolicyQuota } from '../rules.ts';
 
 type HolderKind = 'user' | 'group' | 'role';
 type HolderName = 'User' | 'Group' | 'Role';
 type Named = Readonly<Record<`${HolderName}Name`, string>>;
-type WithArn = Named & { readonly PolicyArn: string };
-type WithName = Named & { readonly PolicyName: string };
-type WithDocument = WithName & { readonly PolicyDocument: string };
 type Holder = StoredEntity<HolderKind>;
 
-/** Returns the Attach, Detach, ListAttached, Put, Get, Delete and List operations for one kind, by operation name. */
-export function policyOperations(holder: HolderName): Readonly<Record<string, IamRow>> {
+/** The input of each operation has the member of its own kind. */
+const holderIn = <Kind extends HolderKind>(kind: Kind, member: keyof Named) =>
+  entityNamedBy(kind, (input: Partial<Named>) => String(input[member]));
+
+/** Returns the Attach, Detach, ListAttached, Put, Get, Delete and List operations for one kind. */
+export function policyOperations(holder: HolderName) {
   const kind = holder.toLowerCase() as HolderKind;
   const member = `${holder}Name` as const;
-  const on = <Input extends Named, Output>(
-    readOnly: boolean,
-    run: Parameters<typeof onNamed<HolderKind, Input, Output>>[3],
-  ) => onNamed<HolderKind, Input, Output>(kind, member as keyof Input & string, readOnly, run);
+  const on = holderIn(kind, member);
   const inlineOf = ({ value }: Holder, name: string): string => {
     const document = new Map(Object.entries(value.inline)).get(name);
     if (document === undefined) throw noSuchEntity(`The ${kind} policy with name ${name} cannot be found.`);
     return document;
   };
 
-  return {
-    [`Attach${holder}Policy`]: on<WithArn, void>(
-      false,
-      async ({ PolicyArn }, entity, call, { directory }) => {
+  return [
+    operation(`Attach${holder}Policy`, {
+      on: on,
+      readOnly: false,
+      async run({ PolicyArn }, call, entity, { directory }) {
         const policy = await requireAttachablePolicy(directory, call.account, PolicyArn);
         const { attached } = entity.value;
         if (attached.includes(policy.reference)) return;
@@ -56,11 +56,12 @@ export function policyOperations(holder: HolderName): Readonly<Record<string, Ia
         const changed = await directory.change(kind, entity, { attached: [...attached, policy.reference] });
         await call.commit(joinChanges(changed, counted));
       },
-    ),
+    }),
 
-    [`Detach${holder}Policy`]: on<WithArn, void>(
-      false,
-      async ({ PolicyArn }, entity, call, { directory }) => {
+    operation(`Detach${holder}Policy`, {
+      on: on,
+      readOnly: false,
+      async run({ PolicyArn }, call, entity, { directory }) {
         const { reference, arn } = await requirePolicy(directory, call.account, PolicyArn);
         const { attached } = entity.value;
         if (!attached.includes(reference)) throw noSuchEntity(`Policy ${arn} was not found.`);
@@ -69,11 +70,12 @@ export function policyOperations(holder: HolderName): Readonly<Record<string, Ia
         });
         await call.commit(joinChanges(changed, await releasePolicy(directory, reference, 'attachments')));
       },
-    ),
+    }),
 
-    [`ListAttached${holder}Policies`]: on<Named & PageRequest & { readonly PathPrefix?: string }, unknown>(
-      true,
-      async (input, { value }, _call, { directory }) => {
+    operation(`ListAttached${holder}Policies`, {
+      on: on,
+      readOnly: true,
+      async run(input, _call, { value }, { directory }) {
         const attached = await showAttached(directory, value.attached);
         const { items, ...page } = await pageOfList(
           input,
@@ -82,49 +84,61 @@ export function policyOperations(holder: HolderName): Readonly<Record<string, Ia
         );
         return { AttachedPolicies: items.map(({ path, ...shown }) => shown), ...page };
       },
-    ),
-
-    [`Put${holder}Policy`]: on<WithDocument, void>(false, async (input, entity, call, { directory }) => {
-      const { PolicyName, PolicyDocument } = input;
-      requireIdentityPolicy(PolicyDocument, 'inline', limits.inlinePolicies[kind]);
-      const inline = { ...entity.value.inline, [PolicyName]: PolicyDocument };
-      requireInlinePolicyQuota(kind, entity.value.name, inline);
-      await call.commit(await directory.change(kind, entity, { inline }));
     }),
 
-    [`Get${holder}Policy`]: on<WithName, unknown>(true, (input, entity) => ({
-      [member]: entity.value.name,
-      PolicyName: input.PolicyName,
-      PolicyDocument: encodeDocument(inlineOf(entity, input.PolicyName)),
-    })),
+    operation(`Put${holder}Policy`, {
+      on: on,
+      readOnly: false,
+      async run(input, call, entity, { directory }) {
+        const { PolicyName, PolicyDocument } = input;
+        requireIdentityPolicy(PolicyDocument, 'inline', limits.inlinePolicies[kind]);
+        const inline = { ...entity.value.inline, [PolicyName]: PolicyDocument };
+        requireInlinePolicyQuota(kind, entity.value.name, inline);
+        await call.commit(await directory.change(kind, entity, { inline }));
+      },
+    }),
 
-    [`Delete${holder}Policy`]: on<WithName, void>(
-      false,
-      async ({ PolicyName }, entity, call, { directory }) => {
+    operation(`Get${holder}Policy`, {
+      on: on,
+      readOnly: true,
+      run: (input, _call, entity) => ({
+        ...({ [member]: entity.value.name } as Named),
+        PolicyName: input.PolicyName,
+        PolicyDocument: encodeDocument(inlineOf(entity, input.PolicyName)),
+      }),
+    }),
+
+    operation(`Delete${holder}Policy`, {
+      on: on,
+      readOnly: false,
+      async run({ PolicyName }, call, entity, { directory }) {
         inlineOf(entity, PolicyName);
         const { [PolicyName]: _deleted, ...inline } = entity.value.inline;
         await call.commit(await directory.change(kind, entity, { inline }));
       },
-    ),
-
-    [`List${holder}Policies`]: on<Named & PageRequest, unknown>(true, async (input, { value }) => {
-      const { items, ...page } = await pageOfList(input, Object.keys(value.inline), (name) => name);
-      return { PolicyNames: items, ...page };
     }),
-  };
+
+    operation(`List${holder}Policies`, {
+      on: on,
+      readOnly: true,
+      async run(input, _call, { value }) {
+        const { items, ...page } = await pageOfList(input, Object.keys(value.inline), (name) => name);
+        return { PolicyNames: items, ...page };
+      },
+    }),
+  ];
 }
 
-/** Returns the operations that put and delete the permissions boundary of a user or role, by operation name. */
-export function boundaryOperations(holder: 'User' | 'Role'): Readonly<Record<string, IamRow>> {
+/** Returns the operations that put and delete the permissions boundary of a user or role. */
+export function boundaryOperations(holder: 'User' | 'Role') {
   const kind = holder.toLowerCase() as 'user' | 'role';
   const member = `${holder}Name` as const;
-  type WithBoundary = Named & { readonly PermissionsBoundary: string };
-  return {
-    [`Put${holder}PermissionsBoundary`]: onNamed<'user' | 'role', WithBoundary, void>(
-      kind,
-      member,
-      false,
-      async ({ PermissionsBoundary: arn }, entity, call, { directory }) => {
+  const on = holderIn(kind, member);
+  return [
+    operation(`Put${holder}PermissionsBoundary`, {
+      on: on,
+      readOnly: false,
+      async run({ PermissionsBoundary: arn }, call, entity, { directory }) {
         const policy = await requireAttachablePolicy(directory, call.account, arn);
         const { boundary: before } = entity.value;
         if (before === policy.reference) return;
@@ -138,12 +152,11 @@ export function boundaryOperations(holder: 'User' | 'Role'): Readonly<Record<str
           joinChanges(changed, counted, await releasePolicy(directory, before, 'boundaries')),
         );
       },
-    ),
-    [`Delete${holder}PermissionsBoundary`]: onNamed<'user' | 'role', Named, void>(
-      kind,
-      member,
-      false,
-      async (_input, entity, call, { directory }) => {
+    }),
+    operation(`Delete${holder}PermissionsBoundary`, {
+      on: on,
+      readOnly: false,
+      async run(_input, call, entity, { directory }) {
         const { boundary: before } = entity.value;
         const policy = before === null ? undefined : await loadPolicy(directory, before);
         if (policy === undefined)
@@ -151,6 +164,6 @@ export function boundaryOperations(holder: 'User' | 'Role'): Readonly<Record<str
         const changed = await directory.change(kind, entity, { boundary: null });
         await call.commit(joinChanges(changed, await releasePolicy(directory, before, 'boundaries')));
       },
-    ),
-  };
+    }),
+  ];
 }

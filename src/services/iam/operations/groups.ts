@@ -1,33 +1,20 @@
 /** IAM API reference: groups and their members. */
 
-import type {
-  AddUserToGroupRequest,
-  CreateGroupRequest,
-  CreateGroupResponse,
-  DeleteGroupRequest,
-  GetGroupRequest,
-  GetGroupResponse,
-  ListGroupsForUserRequest,
-  ListGroupsForUserResponse,
-  ListGroupsRequest,
-  ListGroupsResponse,
-  RemoveUserFromGroupRequest,
-  UpdateGroupRequest,
-} from '../../../core/shapes/iam.ts';
 import type { Directory } from '../../../platform/auth/directory/directory.ts';
 import type { StoredEntity } from '../../../platform/auth/directory/entity.ts';
 import { deleteConflict, limitExceeded } from '../../../platform/auth/directory/errors.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { showGroup, showUser } from '../entity-responses.ts';
-import { onAccount, onNamed, onNew } from '../handler.ts';
+import { operation } from '../operation.ts';
 import { pageOf, pageOfList } from '../paging.ts';
+import { namedEntity, newEntity, wholeAccount } from '../resolvers.ts';
 import { limits } from '../rules.ts';
 import { renaming } from './renaming.ts';
 
-export const createGroup = onNew<CreateGroupRequest, CreateGroupResponse>(
-  'group',
-  'GroupName',
-  async ({ GroupName: name, Path: path = '/' }, call, { directory }) => {
+export const createGroup = operation('CreateGroup', {
+  on: newEntity('group', 'GroupName'),
+  readOnly: false,
+  async run({ GroupName: name, Path: path = '/' }, call, _found, { directory }) {
     const { account, time: created } = call;
     const { value, change } = await directory.create('group', {
       account,
@@ -42,13 +29,12 @@ export const createGroup = onNew<CreateGroupRequest, CreateGroupResponse>(
     await call.commit(change);
     return { Group: showGroup(value) };
   },
-);
+});
 
-export const getGroup = onNamed<'group', GetGroupRequest, GetGroupResponse>(
-  'group',
-  'GroupName',
-  true,
-  async (input, group, { account }, { directory }) => {
+export const getGroup = operation('GetGroup', {
+  on: namedEntity('group', 'GroupName'),
+  readOnly: true,
+  async run(input, { account }, group, { directory }) {
     const { items, ...page } = await pageOf(
       input,
       (after) => usersOf(directory, account, group.value.id, after),
@@ -57,7 +43,7 @@ export const getGroup = onNamed<'group', GetGroupRequest, GetGroupResponse>(
     const users = await Promise.all(items.map(({ value }) => showUser(directory, value)));
     return { Group: showGroup(group.value), Users: users, ...page };
   },
-);
+});
 
 async function* usersOf(
   directory: Directory,
@@ -69,17 +55,19 @@ async function* usersOf(
     if (user.value.groups.includes(group)) yield user;
 }
 
-export const updateGroup = renaming<UpdateGroupRequest>(
-  'group',
-  'iam:UpdateGroup',
-  ({ GroupName, NewGroupName, NewPath }) => ({ name: GroupName, newName: NewGroupName, newPath: NewPath }),
+export const updateGroup = operation(
+  'UpdateGroup',
+  renaming('group', 'iam:UpdateGroup', ({ GroupName, NewGroupName, NewPath }) => ({
+    name: GroupName,
+    newName: NewGroupName,
+    newPath: NewPath,
+  })),
 );
 
-export const deleteGroup = onNamed<'group', DeleteGroupRequest, void>(
-  'group',
-  'GroupName',
-  false,
-  async (_input, group, call, { directory }) => {
+export const deleteGroup = operation('DeleteGroup', {
+  on: namedEntity('group', 'GroupName'),
+  readOnly: false,
+  async run(_input, call, group, { directory }) {
     const { members, attached, inline } = group.value;
     if (members > 0) throw deleteConflict('Cannot delete entity, must remove users from group first.');
     if (attached.length > 0) throw deleteConflict('Cannot delete entity, must detach all policies first.');
@@ -87,11 +75,12 @@ export const deleteGroup = onNamed<'group', DeleteGroupRequest, void>(
       throw deleteConflict('Cannot delete entity, must delete policies first.');
     await call.commit(await directory.delete('group', group));
   },
-);
+});
 
-export const listGroups = onAccount<ListGroupsRequest, ListGroupsResponse>(
-  true,
-  async (input, { account }, { directory }) => {
+export const listGroups = operation('ListGroups', {
+  on: wholeAccount,
+  readOnly: true,
+  async run(input, { account }, _found, { directory }) {
     const { items, ...page } = await pageOf(
       input,
       (after) => directory.list(account, 'group', { path: input.PathPrefix, after }),
@@ -99,14 +88,13 @@ export const listGroups = onAccount<ListGroupsRequest, ListGroupsResponse>(
     );
     return { Groups: items.map(({ value }) => showGroup(value)), ...page };
   },
-);
+});
 
 /** Adding a member again changes nothing. */
-export const addUserToGroup = onNamed<'group', AddUserToGroupRequest, void>(
-  'group',
-  'GroupName',
-  false,
-  async ({ UserName }, group, call, { directory }) => {
+export const addUserToGroup = operation('AddUserToGroup', {
+  on: namedEntity('group', 'GroupName'),
+  readOnly: false,
+  async run({ UserName }, call, group, { directory }) {
     const user = await directory.require(call.account, 'user', UserName);
     const { groups, name } = user.value;
     if (groups.includes(group.value.id)) return;
@@ -119,13 +107,12 @@ export const addUserToGroup = onNamed<'group', AddUserToGroupRequest, void>(
       ),
     );
   },
-);
+});
 
-export const removeUserFromGroup = onNamed<'group', RemoveUserFromGroupRequest, void>(
-  'group',
-  'GroupName',
-  false,
-  async ({ UserName }, group, call, { directory }) => {
+export const removeUserFromGroup = operation('RemoveUserFromGroup', {
+  on: namedEntity('group', 'GroupName'),
+  readOnly: false,
+  async run({ UserName }, call, group, { directory }) {
     const user = await directory.require(call.account, 'user', UserName);
     const { groups } = user.value;
     if (!groups.includes(group.value.id)) return;
@@ -136,13 +123,12 @@ export const removeUserFromGroup = onNamed<'group', RemoveUserFromGroupRequest, 
       ),
     );
   },
-);
+});
 
-export const listGroupsForUser = onNamed<'user', ListGroupsForUserRequest, ListGroupsForUserResponse>(
-  'user',
-  'UserName',
-  true,
-  async (input, user, _call, { directory }) => {
+export const listGroupsForUser = operation('ListGroupsForUser', {
+  on: namedEntity('user', 'UserName'),
+  readOnly: true,
+  async run(input, _call, user, { directory }) {
     const groups = await Promise.all(user.value.groups.map((id) => directory.byId('group', id)));
     const { items, ...page } = await pageOfList(
       input,
@@ -151,4 +137,4 @@ export const listGroupsForUser = onNamed<'user', ListGroupsForUserRequest, ListG
     );
     return { Groups: items, ...page };
   },
-);
+});

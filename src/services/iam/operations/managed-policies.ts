@@ -3,70 +3,49 @@
 import { hash } from 'node:crypto';
 import { ServiceError } from '../../../core/errors.ts';
 import type { AccountId } from '../../../core/ids.ts';
-import type {
-  CreatePolicyRequest,
-  CreatePolicyResponse,
-  CreatePolicyVersionRequest,
-  CreatePolicyVersionResponse,
-  DeletePolicyRequest,
-  DeletePolicyVersionRequest,
-  GetPolicyRequest,
-  GetPolicyResponse,
-  GetPolicyVersionRequest,
-  GetPolicyVersionResponse,
-  ListEntitiesForPolicyRequest,
-  ListEntitiesForPolicyResponse,
-  ListPoliciesRequest,
-  ListPoliciesResponse,
-  ListPolicyVersionsRequest,
-  ListPolicyVersionsResponse,
-  SetDefaultPolicyVersionRequest,
-} from '../../../core/shapes/iam.ts';
 import type { Directory } from '../../../platform/auth/directory/directory.ts';
 import type { ManagedPolicy, StoredEntity } from '../../../platform/auth/directory/entity.ts';
 import { deleteConflict, limitExceeded, noSuchEntity } from '../../../platform/auth/directory/errors.ts';
 import { type AwsPolicy, awsPolicies } from '../../../platform/auth/directory/managed-policies.ts';
 import { type FoundPolicy, requirePolicy } from '../../../platform/auth/directory/policy-reference.ts';
 import { encodeDocument, showPolicy, showVersion } from '../entity-responses.ts';
-import { type IamRow, onAccount, onNew } from '../handler.ts';
-import type { Iam, IamCall } from '../iam.ts';
 import { requireIdentityPolicy } from '../identity-policy.ts';
+import { operation } from '../operation.ts';
 import { pageOfList, policyKey } from '../paging.ts';
+import { type EntityResolver, newEntity, wholeAccount } from '../resolvers.ts';
 import { limits, requireValidTags } from '../rules.ts';
 
 interface NamesPolicy {
   readonly PolicyArn: string;
 }
 
-/** Defines a read-only operation on the managed policy in `PolicyArn`. */
-const onPolicy = <Input extends NamesPolicy, Output>(
-  run: (input: Input, policy: FoundPolicy, call: IamCall, iam: Iam) => Promise<Output>,
-): IamRow => ({
-  readOnly: true,
-  resource: ({ PolicyArn }: Input) => PolicyArn,
-  run: async (input: Input, call: IamCall, iam: Iam) =>
-    run(input, await requirePolicy(iam.directory, call.account, input.PolicyArn), call, iam),
-});
+/** For an operation that reads the managed policy in `PolicyArn`. */
+export const anyPolicy: EntityResolver<NamesPolicy, FoundPolicy> = {
+  resource: ({ PolicyArn }) => PolicyArn,
+  find: ({ PolicyArn }, { account }, { directory }) => requirePolicy(directory, account, PolicyArn),
+};
 
-/** Defines an operation that changes a policy. It refuses AWS managed policies. */
-const onCustomerPolicy = <Input extends NamesPolicy, Output>(
-  run: (input: Input, policy: StoredEntity<'policy'>, call: IamCall, iam: Iam) => Promise<Output>,
-): IamRow => ({
-  ...onPolicy<Input, Output>((input, { stored, arn }, call, iam) => {
+/** For an operation that changes or tags a policy. It refuses AWS managed policies. */
+export const customerPolicyTo = (
+  done: 'changed' | 'tagged',
+): EntityResolver<NamesPolicy, StoredEntity<'policy'>> => ({
+  resource: anyPolicy.resource,
+  async find(input, call, iam) {
+    const { stored, arn } = await anyPolicy.find(input, call, iam);
     if (stored === undefined)
       throw new ServiceError(
         'AccessDeniedException',
-        `Policy ${arn} is managed by AWS and cannot be changed.`,
+        `Policy ${arn} is managed by AWS and cannot be ${done}.`,
       );
-    return run(input, stored, call, iam);
-  }),
-  readOnly: false,
+    return stored;
+  },
 });
+const customerPolicy = customerPolicyTo('changed');
 
-export const createPolicy = onNew<CreatePolicyRequest, CreatePolicyResponse>(
-  'policy',
-  'PolicyName',
-  async (input, call, { directory }) => {
+export const createPolicy = operation('CreatePolicy', {
+  on: newEntity('policy', 'PolicyName'),
+  readOnly: false,
+  async run(input, call, _found, { directory }) {
     const { account, time: created } = call;
     requireIdentityPolicy(input.PolicyDocument, 'managed', limits.managedPolicy);
     const { value, change } = await directory.create('policy', {
@@ -87,7 +66,7 @@ export const createPolicy = onNew<CreatePolicyRequest, CreatePolicyResponse>(
     const { Description, ...shown } = showPolicy(value);
     return { Policy: shown };
   },
-);
+});
 
 const showAwsPolicy = (policy: AwsPolicy) => ({
   PolicyName: policy.name,
@@ -100,8 +79,10 @@ const showAwsPolicy = (policy: AwsPolicy) => ({
   UpdateDate: policy.updated,
 });
 
-export const getPolicy = onPolicy<GetPolicyRequest, GetPolicyResponse>(
-  async (_input, { arn, stored }, { account }, iam) => {
+export const getPolicy = operation('GetPolicy', {
+  on: anyPolicy,
+  readOnly: true,
+  async run(_input, { account }, { arn, stored }, iam) {
     // Unlike the other operations, GetPolicy returns an empty tag list instead of omitting it.
     if (stored !== undefined) return { Policy: { ...showPolicy(stored.value), Tags: stored.value.tags } };
     const aws = awsPolicies.get(arn);
@@ -109,7 +90,7 @@ export const getPolicy = onPolicy<GetPolicyRequest, GetPolicyResponse>(
     const uses = await countUses(iam.directory, account);
     return { Policy: { ...showAwsPolicy(aws), ...uses(arn), Tags: [] } };
   },
-);
+});
 
 /** AWS managed policies have no row with usage counts, so compute all counts in one pass over the entities. */
 async function countUses(directory: Directory, account: AccountId) {
@@ -158,8 +139,10 @@ async function* holders(
   for await (const { value } of directory.list(account, 'user', { path })) yield { kind: 'User', ...value };
 }
 
-export const listEntitiesForPolicy = onPolicy<ListEntitiesForPolicyRequest, ListEntitiesForPolicyResponse>(
-  async (input, { reference }, { account }, { directory }) => {
+export const listEntitiesForPolicy = operation('ListEntitiesForPolicy', {
+  on: anyPolicy,
+  readOnly: true,
+  async run(input, { account }, { reference }, { directory }) {
     const { PathPrefix = '/', EntityFilter, PolicyUsageFilter } = input;
     const found: PolicyHolder[] = [];
     for await (const each of holders(directory, account, PathPrefix)) {
@@ -180,11 +163,12 @@ export const listEntitiesForPolicy = onPolicy<ListEntitiesForPolicyRequest, List
       ...page,
     };
   },
-);
+});
 
-export const listPolicies = onAccount<ListPoliciesRequest, ListPoliciesResponse>(
-  true,
-  async (input, { account }, { directory }) => {
+export const listPolicies = operation('ListPolicies', {
+  on: wholeAccount,
+  readOnly: true,
+  async run(input, { account }, _found, { directory }) {
     const { Scope = 'All', OnlyAttached = false, PathPrefix = '/', PolicyUsageFilter } = input;
     const isUsed = ({ AttachmentCount = 0, PermissionsBoundaryUsageCount = 0 }): boolean => {
       if (PolicyUsageFilter === 'PermissionsBoundary') return PermissionsBoundaryUsageCount > 0;
@@ -208,10 +192,12 @@ export const listPolicies = onAccount<ListPoliciesRequest, ListPoliciesResponse>
     );
     return { Policies: items, ...page };
   },
-);
+});
 
-export const deletePolicy = onCustomerPolicy<DeletePolicyRequest, void>(
-  async (_input, policy, call, { directory }) => {
+export const deletePolicy = operation('DeletePolicy', {
+  on: customerPolicy,
+  readOnly: false,
+  async run(_input, call, policy, { directory }) {
     const { attachments, boundaries, versions } = policy.value;
     if (attachments + boundaries > 0) throw deleteConflict('Cannot delete a policy attached to entities.');
     if (versions.length > 1)
@@ -220,10 +206,12 @@ export const deletePolicy = onCustomerPolicy<DeletePolicyRequest, void>(
       );
     await call.commit(await directory.delete('policy', policy));
   },
-);
+});
 
-export const createPolicyVersion = onCustomerPolicy<CreatePolicyVersionRequest, CreatePolicyVersionResponse>(
-  async ({ PolicyDocument: document, SetAsDefault = false }, policy, call, { directory }) => {
+export const createPolicyVersion = operation('CreatePolicyVersion', {
+  on: customerPolicy,
+  readOnly: false,
+  async run({ PolicyDocument: document, SetAsDefault = false }, call, policy, { directory }) {
     const { versions, nextVersion, defaultVersion } = policy.value;
     requireIdentityPolicy(document, 'managed', limits.managedPolicy);
     if (versions.length >= limits.policyVersions)
@@ -240,7 +228,7 @@ export const createPolicyVersion = onCustomerPolicy<CreatePolicyVersionRequest, 
     await call.commit(await directory.change('policy', policy, changes));
     return { PolicyVersion: showVersion({ ...policy.value, ...changes }, version, false) };
   },
-);
+});
 
 function requireVersion({ versions }: ManagedPolicy, id: string) {
   const version = versions.find((each) => each.id === id);
@@ -248,8 +236,10 @@ function requireVersion({ versions }: ManagedPolicy, id: string) {
   return version;
 }
 
-export const getPolicyVersion = onPolicy<GetPolicyVersionRequest, GetPolicyVersionResponse>(
-  async ({ VersionId }, { stored, arn }) => {
+export const getPolicyVersion = operation('GetPolicyVersion', {
+  on: anyPolicy,
+  readOnly: true,
+  async run({ VersionId }, _call, { stored, arn }) {
     if (stored !== undefined)
       return { PolicyVersion: showVersion(stored.value, requireVersion(stored.value, VersionId), true) };
     const aws = awsPolicies.get(arn);
@@ -257,7 +247,7 @@ export const getPolicyVersion = onPolicy<GetPolicyVersionRequest, GetPolicyVersi
       throw noSuchEntity(`Policy ${arn} version ${VersionId} does not exist or is not attachable.`);
     return { PolicyVersion: showAwsVersion(aws, true) };
   },
-);
+});
 
 const showAwsVersion = (aws: AwsPolicy, withDocument: boolean) => ({
   Document: withDocument ? encodeDocument(aws.document) : undefined,
@@ -266,8 +256,10 @@ const showAwsVersion = (aws: AwsPolicy, withDocument: boolean) => ({
   CreateDate: aws.updated,
 });
 
-export const listPolicyVersions = onPolicy<ListPolicyVersionsRequest, ListPolicyVersionsResponse>(
-  async (input, { stored, arn }) => {
+export const listPolicyVersions = operation('ListPolicyVersions', {
+  on: anyPolicy,
+  readOnly: true,
+  async run(input, _call, { stored, arn }) {
     const aws = awsPolicies.get(arn);
     const versions = stored
       ? stored.value.versions.toReversed().map((version) => showVersion(stored.value, version, false))
@@ -280,21 +272,25 @@ export const listPolicyVersions = onPolicy<ListPolicyVersionsRequest, ListPolicy
     );
     return { Versions: items, ...page };
   },
-);
+});
 
-export const setDefaultPolicyVersion = onCustomerPolicy<SetDefaultPolicyVersionRequest, void>(
-  async ({ VersionId }, policy, call, { directory }) => {
+export const setDefaultPolicyVersion = operation('SetDefaultPolicyVersion', {
+  on: customerPolicy,
+  readOnly: false,
+  async run({ VersionId }, call, policy, { directory }) {
     const { id: defaultVersion } = requireVersion(policy.value, VersionId);
     await call.commit(await directory.change('policy', policy, { defaultVersion, updated: call.time }));
   },
-);
+});
 
-export const deletePolicyVersion = onCustomerPolicy<DeletePolicyVersionRequest, void>(
-  async ({ VersionId }, policy, call, { directory }) => {
+export const deletePolicyVersion = operation('DeletePolicyVersion', {
+  on: customerPolicy,
+  readOnly: false,
+  async run({ VersionId }, call, policy, { directory }) {
     const { id } = requireVersion(policy.value, VersionId);
     if (id === policy.value.defaultVersion)
       throw deleteConflict('Cannot delete the default version of a policy.');
     const versions = policy.value.versions.filter((version) => version.id !== id);
     await call.commit(await directory.change('policy', policy, { versions, updated: call.time }));
   },
-);
+});

@@ -3,20 +3,15 @@
 import { ServiceError } from '../../../core/errors.ts';
 import type { AccountId } from '../../../core/ids.ts';
 import type {
-  AddClientIDToOpenIDConnectProviderRequest,
   CreateOpenIDConnectProviderRequest,
   DeleteOpenIDConnectProviderRequest,
-  GetOpenIDConnectProviderRequest,
-  GetOpenIDConnectProviderResponse,
-  ListOpenIDConnectProvidersResponse,
-  RemoveClientIDFromOpenIDConnectProviderRequest,
-  UpdateOpenIDConnectProviderThumbprintRequest,
 } from '../../../core/shapes/iam.ts';
 import type { Directory } from '../../../platform/auth/directory/directory.ts';
 import type { OidcProvider, StoredEntity } from '../../../platform/auth/directory/entity.ts';
 import { invalidInput, limitExceeded, noSuchEntity } from '../../../platform/auth/directory/errors.ts';
-import { type IamRow, onAccount } from '../handler.ts';
 import type { Iam, IamCall } from '../iam.ts';
+import { operation } from '../operation.ts';
+import { byArn, type EntityResolver, wholeAccount } from '../resolvers.ts';
 import { limits, requireValidTags } from '../rules.ts';
 
 /** Returns a provider's ARN. `name` is the issuer URL without its scheme. */
@@ -35,26 +30,11 @@ interface NamesProvider {
   readonly OpenIDConnectProviderArn: string;
 }
 
-const onProvider = <Input extends NamesProvider, Output>(
-  readOnly: boolean,
-  run: (
-    input: Input,
-    provider: StoredEntity<'oidc-provider'>,
-    call: IamCall,
-    iam: Iam,
-  ) => Promise<Output> | Output,
-): IamRow => ({
-  readOnly,
-  resource: ({ OpenIDConnectProviderArn }: Input) => OpenIDConnectProviderArn,
-  async run(input: Input, call: IamCall, iam: Iam) {
-    return run(
-      input,
-      await requireProvider(iam.directory, call.account, input.OpenIDConnectProviderArn),
-      call,
-      iam,
-    );
-  },
-});
+export const namedProvider: EntityResolver<NamesProvider, StoredEntity<'oidc-provider'>> = {
+  resource: ({ OpenIDConnectProviderArn }) => OpenIDConnectProviderArn,
+  find: ({ OpenIDConnectProviderArn }, { account }, { directory }) =>
+    requireProvider(directory, account, OpenIDConnectProviderArn),
+};
 
 /** The ARN is compared case-sensitively, as in policies. Otherwise a caller could bypass a Deny by changing case. */
 async function findProvider(directory: Directory, account: AccountId, arn: string) {
@@ -63,16 +43,16 @@ async function findProvider(directory: Directory, account: AccountId, arn: strin
 }
 
 /** Returns the account's provider with exactly this ARN, or throws NoSuchEntity. */
-export async function requireProvider(directory: Directory, account: AccountId, arn: string) {
+async function requireProvider(directory: Directory, account: AccountId, arn: string) {
   const found = await findProvider(directory, account, arn);
   if (found === undefined) throw noSuchEntity(`OpenIDConnect Provider not found for arn ${arn}`);
   return found;
 }
 
-export const createOpenIDConnectProvider: IamRow = {
+export const createOpenIDConnectProvider = operation('CreateOpenIDConnectProvider', {
+  on: byArn(({ Url }: CreateOpenIDConnectProviderRequest, { account }) => providerArn(account, nameOf(Url))),
   readOnly: false,
-  resource: ({ Url }: CreateOpenIDConnectProviderRequest, { account }) => providerArn(account, nameOf(Url)),
-  async run(input: CreateOpenIDConnectProviderRequest, call, { directory }) {
+  async run(input, call, _found, { directory }) {
     const { account, time: created } = call;
     const { value, change } = await directory.create('oidc-provider', {
       account,
@@ -89,61 +69,70 @@ export const createOpenIDConnectProvider: IamRow = {
       Tags: value.tags.length === 0 ? undefined : value.tags,
     };
   },
-};
+});
 
-export const getOpenIDConnectProvider = onProvider<
-  GetOpenIDConnectProviderRequest,
-  GetOpenIDConnectProviderResponse
->(true, (_input, { value }) => ({
-  Url: value.name,
-  ClientIDList: value.clientIds,
-  ThumbprintList: value.thumbprints,
-  CreateDate: value.created,
-  Tags: value.tags.length === 0 ? undefined : value.tags,
-}));
+export const getOpenIDConnectProvider = operation('GetOpenIDConnectProvider', {
+  on: namedProvider,
+  readOnly: true,
+  run: (_input, _call, { value }) => ({
+    Url: value.name,
+    ClientIDList: value.clientIds,
+    ThumbprintList: value.thumbprints,
+    CreateDate: value.created,
+    Tags: value.tags.length === 0 ? undefined : value.tags,
+  }),
+});
 
-export const listOpenIDConnectProviders = onAccount<unknown, ListOpenIDConnectProvidersResponse>(
-  true,
-  async (_input, { account }, { directory }) => {
+export const listOpenIDConnectProviders = operation('ListOpenIDConnectProviders', {
+  on: wholeAccount,
+  readOnly: true,
+  async run(_input, { account }, _found, { directory }) {
     const providers = await Array.fromAsync(directory.list(account, 'oidc-provider'));
     return {
       OpenIDConnectProviderList: providers.map(({ value }) => ({ Arn: providerArn(account, value.name) })),
     };
   },
-);
+});
 
 /** Deleting a nonexistent provider succeeds (IAM API reference, "DeleteOpenIDConnectProvider"). */
-export const deleteOpenIDConnectProvider: IamRow = {
+export const deleteOpenIDConnectProvider = operation('DeleteOpenIDConnectProvider', {
+  on: byArn(({ OpenIDConnectProviderArn }: DeleteOpenIDConnectProviderRequest) => OpenIDConnectProviderArn),
   readOnly: false,
-  resource: ({ OpenIDConnectProviderArn }: DeleteOpenIDConnectProviderRequest) => OpenIDConnectProviderArn,
-  async run({ OpenIDConnectProviderArn: arn }: DeleteOpenIDConnectProviderRequest, call, { directory }) {
+  async run({ OpenIDConnectProviderArn: arn }, call, _found, { directory }) {
     if (!arn.startsWith(providerArn(call.account, ''))) throw invalidInput(`Invalid ARN ${arn}`);
     const found = await findProvider(directory, call.account, arn);
     if (found !== undefined) await call.commit(await directory.delete('oidc-provider', found));
   },
-};
+});
 
 const changing = <Input extends NamesProvider>(
   change: (input: Input, provider: OidcProvider) => Partial<OidcProvider>,
-) =>
-  onProvider<Input, void>(false, async (input, provider, call, { directory }) => {
+) => ({
+  on: namedProvider,
+  readOnly: false,
+  async run(input: Input, call: IamCall, provider: StoredEntity<'oidc-provider'>, { directory }: Iam) {
     await call.commit(await directory.change('oidc-provider', provider, change(input, provider.value)));
-  });
+  },
+});
 
-export const addClientIDToOpenIDConnectProvider = changing<AddClientIDToOpenIDConnectProviderRequest>(
-  ({ ClientID }, { clientIds }) => {
+export const addClientIDToOpenIDConnectProvider = operation(
+  'AddClientIDToOpenIDConnectProvider',
+  changing(({ ClientID }, { clientIds }) => {
     const changed = [...new Set([...clientIds, ClientID])];
     if (changed.length > limits.clientIds)
       throw limitExceeded(`Cannot exceed quota for ClientIdsPerOpenIdConnectProvider: ${limits.clientIds}`);
     return { clientIds: changed };
-  },
+  }),
 );
 
-export const removeClientIDFromOpenIDConnectProvider =
-  changing<RemoveClientIDFromOpenIDConnectProviderRequest>(({ ClientID }, { clientIds }) => ({
+export const removeClientIDFromOpenIDConnectProvider = operation(
+  'RemoveClientIDFromOpenIDConnectProvider',
+  changing(({ ClientID }, { clientIds }) => ({
     clientIds: clientIds.filter((each) => each !== ClientID),
-  }));
+  })),
+);
 
-export const updateOpenIDConnectProviderThumbprint = changing<UpdateOpenIDConnectProviderThumbprintRequest>(
-  ({ ThumbprintList }) => ({ thumbprints: ThumbprintList }),
+export const updateOpenIDConnectProviderThumbprint = operation(
+  'UpdateOpenIDConnectProviderThumbprint',
+  changing(({ ThumbprintList }) => ({ thumbprints: ThumbprintList })),
 );

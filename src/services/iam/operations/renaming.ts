@@ -1,7 +1,7 @@
 /** IAM API reference: UpdateUser and UpdateGroup, which give an entity a new name or path. */
-import { entityArn } from '../../../platform/auth/directory/entity.ts';
-import { arnOfNamed, type IamRow } from '../handler.ts';
+import { entityArn, type StoredEntity } from '../../../platform/auth/directory/entity.ts';
 import type { Iam, IamCall } from '../iam.ts';
+import { entityNamedBy } from '../resolvers.ts';
 
 interface Renaming {
   readonly name: string;
@@ -15,27 +15,27 @@ const changesOf = ({ newName, newPath }: Renaming) => ({
 });
 
 /**
- * Defines a rename operation. The caller also needs permission for the new ARN (IAM API reference, "UpdateUser").
+ * Returns the row of a rename. The caller also needs permission for the new ARN (IAM API reference, "UpdateUser").
  * Otherwise a user who may update itself could move into a path that policies trust.
  */
 export const renaming = <Input>(
   kind: 'user' | 'group',
   action: 'iam:UpdateGroup' | 'iam:UpdateUser',
   read: (input: Input) => Renaming,
-): IamRow => ({
-  readOnly: false,
-  resource: (input: Input, call: IamCall, iam: Iam) => arnOfNamed(call, iam, kind, read(input).name),
-  async alsoNeeds(input: Input, { account }: IamCall, { directory }: Iam) {
-    const asked = read(input);
-    const found = await directory.find(account, kind, asked.name);
-    if (found === undefined) return [];
-    const entity = entityArn(kind, found.value);
-    const resource = entityArn(kind, { ...found.value, ...changesOf(asked) });
-    return resource === entity ? [] : [{ action, resource, entity }];
+) => ({
+  on: {
+    ...entityNamedBy(kind, (input: Input) => read(input).name),
+    async alsoNeeds(input: Input, { account }: IamCall, { directory }: Iam) {
+      const asked = read(input);
+      const found = await directory.find(account, kind, asked.name);
+      if (found === undefined) return [];
+      const entity = entityArn(kind, found.value);
+      const resource = entityArn(kind, { ...found.value, ...changesOf(asked) });
+      return resource === entity ? [] : [{ action, resource, entity }];
+    },
   },
-  async run(input: Input, call: IamCall, { directory }: Iam) {
-    const asked = read(input);
-    const entity = await directory.require(call.account, kind, asked.name);
-    await call.commit(await directory.change(kind, entity, changesOf(asked)));
+  readOnly: false,
+  async run(input: Input, call: IamCall, entity: StoredEntity<'user' | 'group'>, { directory }: Iam) {
+    await call.commit(await directory.change(kind, entity, changesOf(read(input))));
   },
 });

@@ -1,25 +1,13 @@
 /** IAM API reference: roles and their trust policies. */
 
-import type {
-  CreateRoleRequest,
-  CreateRoleResponse,
-  DeleteRoleRequest,
-  GetRoleRequest,
-  GetRoleResponse,
-  ListRolesRequest,
-  ListRolesResponse,
-  UpdateAssumeRolePolicyRequest,
-  UpdateRoleDescriptionRequest,
-  UpdateRoleDescriptionResponse,
-  UpdateRoleRequest,
-} from '../../../core/shapes/iam.ts';
 import type { Directory } from '../../../platform/auth/directory/directory.ts';
 import { deleteConflict, invalidInput, malformedPolicy } from '../../../platform/auth/directory/errors.ts';
 import { toPrincipalIds } from '../../../platform/auth/directory/principal-ids.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { showRole, showUsedRole } from '../entity-responses.ts';
-import { onAccount, onNamed, onNew } from '../handler.ts';
+import { operation } from '../operation.ts';
 import { pageOf } from '../paging.ts';
+import { namedEntity, newEntity, wholeAccount } from '../resolvers.ts';
 import { boundaryFrom, releasePolicy, requireTrustPolicy, requireValidTags } from '../rules.ts';
 import { LINKED_PATH } from '../service-links.ts';
 import { requireLimitedTrust } from '../shared-issuers.ts';
@@ -39,10 +27,10 @@ function trustFrom(directory: Directory, document: string): Promise<string> {
   return toPrincipalIds(directory, document);
 }
 
-export const createRole = onNew<CreateRoleRequest, CreateRoleResponse>(
-  'role',
-  'RoleName',
-  async (input, call, { directory }) => {
+export const createRole = operation('CreateRole', {
+  on: newEntity('role', 'RoleName'),
+  readOnly: false,
+  async run(input, call, _found, { directory }) {
     const { account, time: created } = call;
     if (input.Path?.toLowerCase().startsWith(LINKED_PATH))
       throw invalidInput(`The path prefix ${LINKED_PATH} is reserved. Use CreateServiceLinkedRole.`);
@@ -66,20 +54,18 @@ export const createRole = onNew<CreateRoleRequest, CreateRoleResponse>(
     const { MaxSessionDuration, ...shown } = await showRole(directory, value);
     return { Role: { ...shown, ...(input.MaxSessionDuration !== undefined && { MaxSessionDuration }) } };
   },
-);
+});
 
-export const getRole = onNamed<'role', GetRoleRequest, GetRoleResponse>(
-  'role',
-  'RoleName',
-  true,
-  async (_input, { value }, _call, iam) => ({ Role: await showUsedRole(iam, value) }),
-);
+export const getRole = operation('GetRole', {
+  on: namedEntity('role', 'RoleName'),
+  readOnly: true,
+  run: async (_input, _call, { value }, iam) => ({ Role: await showUsedRole(iam, value) }),
+});
 
-export const updateRole = onNamed<'role', UpdateRoleRequest, object>(
-  'role',
-  'RoleName',
-  false,
-  async ({ Description, MaxSessionDuration }, role, call, { directory }) => {
+export const updateRole = operation('UpdateRole', {
+  on: namedEntity('role', 'RoleName'),
+  readOnly: false,
+  async run({ Description, MaxSessionDuration }, call, role, { directory }) {
     const changes = {
       ...(Description !== undefined && { description: Description }),
       ...(MaxSessionDuration !== undefined && { maxSession: MaxSessionDuration }),
@@ -87,32 +73,30 @@ export const updateRole = onNamed<'role', UpdateRoleRequest, object>(
     await call.commit(await directory.change('role', role, changes));
     return {};
   },
-);
-
-export const updateRoleDescription = onNamed<
-  'role',
-  UpdateRoleDescriptionRequest,
-  UpdateRoleDescriptionResponse
->('role', 'RoleName', false, async ({ Description: description }, role, call, { directory }) => {
-  await call.commit(await directory.change('role', role, { description }));
-  return { Role: await showRole(directory, { ...role.value, description }) };
 });
 
-export const updateAssumeRolePolicy = onNamed<'role', UpdateAssumeRolePolicyRequest, void>(
-  'role',
-  'RoleName',
-  false,
-  async ({ PolicyDocument }, role, call, { directory }) => {
+export const updateRoleDescription = operation('UpdateRoleDescription', {
+  on: namedEntity('role', 'RoleName'),
+  readOnly: false,
+  async run({ Description: description }, call, role, { directory }) {
+    await call.commit(await directory.change('role', role, { description }));
+    return { Role: await showRole(directory, { ...role.value, description }) };
+  },
+});
+
+export const updateAssumeRolePolicy = operation('UpdateAssumeRolePolicy', {
+  on: namedEntity('role', 'RoleName'),
+  readOnly: false,
+  async run({ PolicyDocument }, call, role, { directory }) {
     const trust = await trustFrom(directory, PolicyDocument);
     await call.commit(await directory.change('role', role, { trust }));
   },
-);
+});
 
-export const deleteRole = onNamed<'role', DeleteRoleRequest, void>(
-  'role',
-  'RoleName',
-  false,
-  async (_input, role, call, { directory }) => {
+export const deleteRole = operation('DeleteRole', {
+  on: namedEntity('role', 'RoleName'),
+  readOnly: false,
+  async run(_input, call, role, { directory }) {
     const { attached, inline, instanceProfiles, boundary } = role.value;
     if (instanceProfiles.length > 0)
       throw deleteConflict('Cannot delete entity, must remove roles from instance profile first.');
@@ -122,11 +106,12 @@ export const deleteRole = onNamed<'role', DeleteRoleRequest, void>(
     const released = await releasePolicy(directory, boundary, 'boundaries');
     await call.commit(joinChanges(await directory.delete('role', role), released));
   },
-);
+});
 
-export const listRoles = onAccount<ListRolesRequest, ListRolesResponse>(
-  true,
-  async (input, { account }, { directory }) => {
+export const listRoles = operation('ListRoles', {
+  on: wholeAccount,
+  readOnly: true,
+  async run(input, { account }, _found, { directory }) {
     const { items, ...page } = await pageOf(
       input,
       (after) => directory.list(account, 'role', { path: input.PathPrefix, after }),
@@ -137,4 +122,4 @@ export const listRoles = onAccount<ListRolesRequest, ListRolesResponse>(
     const shown = roles.map(({ PermissionsBoundary, Tags, ...role }) => role);
     return { Roles: shown, ...page };
   },
-);
+});

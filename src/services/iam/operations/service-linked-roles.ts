@@ -3,21 +3,22 @@ import { hash } from 'node:crypto';
 import type { AccountId } from '../../../core/ids.ts';
 import type {
   CreateServiceLinkedRoleRequest,
-  DeleteServiceLinkedRoleRequest,
   GetServiceLinkedRoleDeletionStatusRequest,
 } from '../../../core/shapes/iam.ts';
 import { entityArn } from '../../../platform/auth/directory/entity.ts';
 import { invalidInput, noSuchEntity } from '../../../platform/auth/directory/errors.ts';
 import { showRole } from '../entity-responses.ts';
-import { type IamRow, onNamed } from '../handler.ts';
+import { operation } from '../operation.ts';
+import { byArn, namedEntity } from '../resolvers.ts';
 import { linkedRoleName } from '../service-links.ts';
 import { DEFAULT_SESSION } from './roles.ts';
 
-export const createServiceLinkedRole: IamRow = {
-  readOnly: false,
-  resource: (input: CreateServiceLinkedRoleRequest, { account }) =>
+export const createServiceLinkedRole = operation('CreateServiceLinkedRole', {
+  on: byArn((input: CreateServiceLinkedRoleRequest, { account }) =>
     entityArn('role', { account, ...linkedRoleName(input) }),
-  async run(input: CreateServiceLinkedRoleRequest, call, { directory }) {
+  ),
+  readOnly: false,
+  async run(input, call, _found, { directory }) {
     const { account, time: created } = call;
     const { path, name } = linkedRoleName(input);
     if ((await directory.find(account, 'role', name)) !== undefined)
@@ -45,20 +46,19 @@ export const createServiceLinkedRole: IamRow = {
     await call.commit(change);
     return { Role: await showRole(directory, value) };
   },
-};
+});
 
 /** The role is deleted before the call returns, so no task is stored. */
-export const deleteServiceLinkedRole = onNamed<'role', DeleteServiceLinkedRoleRequest, unknown>(
-  'role',
-  'RoleName',
-  false,
-  async (_input, role, call, { directory }) => {
+export const deleteServiceLinkedRole = operation('DeleteServiceLinkedRole', {
+  on: namedEntity('role', 'RoleName'),
+  readOnly: false,
+  async run(_input, call, role, { directory }) {
     const { path, name, linkedService } = role.value;
     if (linkedService === undefined) throw noSuchEntity(`The role ${name} is not a service-linked role.`);
     await call.commit(await directory.delete('role', role));
     return { DeletionTaskId: withChecksum(`task${path}${name}/${call.eventId}`, call.account) };
   },
-);
+});
 
 const TASK_ID = /^task(\/aws-service-role\/[^/]+\/)([^/]+)\/[^/]+$/;
 const CHECKSUM_DIGITS = 12;
@@ -69,17 +69,17 @@ function withChecksum(taskId: string, account: AccountId): string {
   return start + hash('sha256', account + start).slice(0, CHECKSUM_DIGITS);
 }
 
-export const getServiceLinkedRoleDeletionStatus: IamRow = {
-  readOnly: true,
-  resource({ DeletionTaskId }: GetServiceLinkedRoleDeletionStatusRequest, { account }) {
+export const getServiceLinkedRoleDeletionStatus = operation('GetServiceLinkedRoleDeletionStatus', {
+  on: byArn(({ DeletionTaskId }: GetServiceLinkedRoleDeletionStatusRequest, { account }) => {
     const [, path, name] = TASK_ID.exec(DeletionTaskId) ?? [];
     if (path === undefined || name === undefined)
       throw invalidInput('DeletionTaskId must be an id that DeleteServiceLinkedRole returned.');
     return entityArn('role', { account, path, name });
-  },
-  run({ DeletionTaskId }: GetServiceLinkedRoleDeletionStatusRequest, { account }) {
+  }),
+  readOnly: true,
+  run({ DeletionTaskId }, { account }) {
     if (DeletionTaskId !== withChecksum(DeletionTaskId, account))
       throw noSuchEntity(`The deletion task ${DeletionTaskId} cannot be found.`);
     return { Status: 'SUCCEEDED' };
   },
-};
+});

@@ -4,11 +4,8 @@ import type { Call } from '../../../core/call.ts';
 import { type AccountId, parseAccountId, parseIamArn } from '../../../core/ids.ts';
 import type {
   ContextEntry,
-  GetContextKeysForCustomPolicyRequest,
-  GetContextKeysForPolicyResponse,
-  GetContextKeysForPrincipalPolicyRequest,
+  PolicySourceType,
   SimulateCustomPolicyRequest,
-  SimulatePrincipalPolicyRequest,
 } from '../../../core/shapes/iam.ts';
 import { StepBudget } from '../../../core/step-budget.ts';
 import type { Directory } from '../../../platform/auth/directory/directory.ts';
@@ -21,9 +18,9 @@ import { decide, type Policies } from '../../../platform/auth/policy/decide.ts';
 import { type Attachment, type PolicyDocument, parsePolicy } from '../../../platform/auth/policy/document.ts';
 import { decidingStatements } from '../../../platform/auth/policy/explain.ts';
 import { lowerCase, variablesIn } from '../../../platform/auth/policy/pattern.ts';
-import { type IamRow, onAccount } from '../handler.ts';
-import type { Iam, IamCall } from '../iam.ts';
+import { operation } from '../operation.ts';
 import { type PageRequest, pageOf } from '../paging.ts';
+import { byArn, wholeAccount } from '../resolvers.ts';
 
 interface Source {
   readonly name: string;
@@ -118,7 +115,10 @@ async function simulate(
       EvalDecision: decision.outcome,
       MatchedStatements: matched.map((policy) => ({
         SourcePolicyId: policy,
-        SourcePolicyType: policy.startsWith('ResourcePolicy') ? 'Resource Policy' : 'IAM Policy',
+        // The model's enumeration lacks these two values.
+        SourcePolicyType: (policy.startsWith('ResourcePolicy')
+          ? 'Resource Policy'
+          : 'IAM Policy') as PolicySourceType,
       })),
       MissingContextValues: missing,
     });
@@ -157,9 +157,10 @@ const boundaryOf = async (
     ? {}
     : { boundary: await compileAll(named(documents, 'PermissionsBoundaryPolicyInputList'), budget) };
 
-export const simulateCustomPolicy = onAccount<SimulateCustomPolicyRequest, unknown>(
-  true,
-  async (input, { account, budget }) => {
+export const simulateCustomPolicy = operation('SimulateCustomPolicy', {
+  on: wholeAccount,
+  readOnly: true,
+  async run(input, { account, budget }) {
     const boundary = await boundaryOf(input.PermissionsBoundaryPolicyInputList, budget);
     const scp = [];
     for (const [index, level] of (input.OrderedOrganizationPolicyInputList ?? []).entries()) {
@@ -174,19 +175,15 @@ export const simulateCustomPolicy = onAccount<SimulateCustomPolicyRequest, unkno
       { account, budget },
     );
   },
-);
-
-/** Defines an operation that reads the policies of a user, group or role, and is authorised against that entity. */
-const onPolicySource = <Input extends { readonly PolicySourceArn: string }>(
-  run: (input: Input, call: IamCall, iam: Iam) => Promise<unknown>,
-): IamRow => ({
-  readOnly: true,
-  resource: ({ PolicySourceArn }: Input) => PolicySourceArn,
-  run,
 });
 
-export const simulatePrincipalPolicy = onPolicySource<SimulatePrincipalPolicyRequest>(
-  async (input, { account, budget }, { directory }) => {
+/** For an operation that reads the policies of a user, group or role, and is authorised against that entity. */
+const policySource = byArn(({ PolicySourceArn }: { readonly PolicySourceArn: string }) => PolicySourceArn);
+
+export const simulatePrincipalPolicy = operation('SimulatePrincipalPolicy', {
+  on: policySource,
+  readOnly: true,
+  async run(input, { account, budget }, _found, { directory }) {
     if ((input.PolicyExclusionList ?? []).length > 0)
       throw invalidInput('PolicyExclusionList is not supported.');
     const entity = await requireSource(directory, account, input.PolicySourceArn);
@@ -204,7 +201,7 @@ export const simulatePrincipalPolicy = onPolicySource<SimulatePrincipalPolicyReq
       { account, budget },
     );
   },
-);
+});
 
 async function requireSource(
   directory: Directory,
@@ -250,15 +247,18 @@ async function contextKeys(documents: readonly string[], budget: StepBudget): Pr
   return [...keys].sort();
 }
 
-export const getContextKeysForCustomPolicy = onAccount<
-  GetContextKeysForCustomPolicyRequest,
-  GetContextKeysForPolicyResponse
->(true, async ({ PolicyInputList }, { budget }) => ({
-  ContextKeyNames: await contextKeys(PolicyInputList, budget),
-}));
+export const getContextKeysForCustomPolicy = operation('GetContextKeysForCustomPolicy', {
+  on: wholeAccount,
+  readOnly: true,
+  run: async ({ PolicyInputList }, { budget }) => ({
+    ContextKeyNames: await contextKeys(PolicyInputList, budget),
+  }),
+});
 
-export const getContextKeysForPrincipalPolicy = onPolicySource<GetContextKeysForPrincipalPolicyRequest>(
-  async ({ PolicySourceArn, PolicyInputList = [] }, { account, budget }, { directory }) => {
+export const getContextKeysForPrincipalPolicy = operation('GetContextKeysForPrincipalPolicy', {
+  on: policySource,
+  readOnly: true,
+  async run({ PolicySourceArn, PolicyInputList = [] }, { account, budget }, _found, { directory }) {
     const own = await policiesOf(directory, await requireSource(directory, account, PolicySourceArn));
     return {
       ContextKeyNames: await contextKeys(
@@ -267,4 +267,4 @@ export const getContextKeysForPrincipalPolicy = onPolicySource<GetContextKeysFor
       ),
     };
   },
-);
+});

@@ -2,34 +2,66 @@
  * IAM API reference: operations on unsupported credentials, such as passwords and MFA devices. They respond as AWS does
  * for a user who has none, because Terraform calls them all before it deletes a user.
  */
-import type { ListSAMLProvidersResponse } from '../../../core/shapes/iam.ts';
+import type { StoredEntity } from '../../../platform/auth/directory/entity.ts';
 import { noSuchEntity } from '../../../platform/auth/directory/errors.ts';
-import { onAccount } from '../handler.ts';
-import { onUserOrCaller } from './user-or-caller.ts';
+import type { IamCall } from '../iam.ts';
+import { operation } from '../operation.ts';
+import { wholeAccount } from '../resolvers.ts';
+import { userOrCaller } from './user-or-caller.ts';
 
-const emptyOfUser = (member: string) =>
-  onUserOrCaller<object, unknown>(true, async () => ({ [member]: [], IsTruncated: false }));
-const emptyOfAccount = (member: string) =>
-  onAccount<object, unknown>(true, () => ({ [member]: [], IsTruncated: false }));
+const emptyList = <Member extends string>(member: Member) => ({
+  readOnly: true,
+  run: () => ({ ...({ [member]: [] } as Record<Member, never[]>), IsTruncated: false }),
+});
 
-export const listMFADevices = emptyOfUser('MFADevices');
-export const listSSHPublicKeys = emptyOfUser('SSHPublicKeys');
-export const listSigningCertificates = emptyOfUser('Certificates');
-export const listServiceSpecificCredentials = emptyOfUser('ServiceSpecificCredentials');
-export const listVirtualMFADevices = emptyOfAccount('VirtualMFADevices');
-export const listServerCertificates = emptyOfAccount('ServerCertificateMetadataList');
-export const listSAMLProviders = onAccount<object, ListSAMLProvidersResponse>(true, () => ({
-  SAMLProviderList: [],
-}));
+export const listMFADevices = operation('ListMFADevices', { on: userOrCaller, ...emptyList('MFADevices') });
+export const listSSHPublicKeys = operation('ListSSHPublicKeys', {
+  on: userOrCaller,
+  ...emptyList('SSHPublicKeys'),
+});
+export const listSigningCertificates = operation('ListSigningCertificates', {
+  on: userOrCaller,
+  ...emptyList('Certificates'),
+});
+export const listServiceSpecificCredentials = operation('ListServiceSpecificCredentials', {
+  on: userOrCaller,
+  ...emptyList('ServiceSpecificCredentials'),
+});
+export const listVirtualMFADevices = operation('ListVirtualMFADevices', {
+  on: wholeAccount,
+  ...emptyList('VirtualMFADevices'),
+});
+export const listServerCertificates = operation('ListServerCertificates', {
+  on: wholeAccount,
+  ...emptyList('ServerCertificateMetadataList'),
+});
+export const listSAMLProviders = operation('ListSAMLProviders', {
+  on: wholeAccount,
+  readOnly: true,
+  run: () => ({
+    SAMLProviderList: [],
+  }),
+});
 
-const noLoginProfile = (readOnly: boolean) =>
-  onUserOrCaller<object, never>(readOnly, async (_input, user) => {
-    throw noSuchEntity(`Login Profile for User ${user?.value.name ?? 'root'} cannot be found.`);
-  });
+function noLoginProfile(_input: unknown, _call: IamCall, user: StoredEntity<'user'> | undefined): never {
+  throw noSuchEntity(`Login Profile for User ${user?.value.name ?? 'root'} cannot be found.`);
+}
 
-export const getLoginProfile = noLoginProfile(true);
-export const deleteLoginProfile = noLoginProfile(false);
+export const getLoginProfile = operation('GetLoginProfile', {
+  on: userOrCaller,
+  readOnly: true,
+  run: noLoginProfile,
+});
+export const deleteLoginProfile = operation('DeleteLoginProfile', {
+  on: userOrCaller,
+  readOnly: false,
+  run: noLoginProfile,
+});
 
-export const getAccountPasswordPolicy = onAccount<object, never>(true, (_input, { account }) => {
-  throw noSuchEntity(`The Password Policy with domain name ${account} cannot be found.`);
+export const getAccountPasswordPolicy = operation('GetAccountPasswordPolicy', {
+  on: wholeAccount,
+  readOnly: true,
+  run(_input, { account }) {
+    throw noSuchEntity(`The Password Policy with domain name ${account} cannot be found.`);
+  },
 });

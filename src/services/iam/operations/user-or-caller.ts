@@ -1,8 +1,8 @@
 /** Operations whose `UserName` defaults to the caller (IAM API reference, "GetUser", "CreateAccessKey"). */
 import { ServiceError } from '../../../core/errors.ts';
 import type { StoredEntity } from '../../../platform/auth/directory/entity.ts';
-import { arnOfNamed, type IamRow } from '../handler.ts';
-import type { Iam, IamCall } from '../iam.ts';
+import type { IamCall } from '../iam.ts';
+import { arnOfNamed, type EntityResolver } from '../resolvers.ts';
 
 const isRootItself = (userName: string | undefined, { caller }: IamCall): boolean =>
   userName === undefined && caller.type === 'Root';
@@ -18,19 +18,14 @@ interface MayNameUser {
   readonly UserName?: string | undefined;
 }
 
-/** Defines an operation on the user in `UserName`, by default the caller. `user` is undefined for a root user. */
-export const onUserOrCaller = <Input extends MayNameUser, Output>(
-  readOnly: boolean,
-  run: (input: Input, user: StoredEntity<'user'> | undefined, call: IamCall, iam: Iam) => Promise<Output>,
-): IamRow => ({
-  readOnly,
-  resource: ({ UserName }: Input, call: IamCall, iam: Iam) =>
+/** For an operation on the user in `UserName`, by default the caller. It finds undefined for a root user. */
+export const userOrCaller: EntityResolver<MayNameUser, StoredEntity<'user'> | undefined> = {
+  resource: ({ UserName }, call, iam) =>
     isRootItself(UserName, call)
       ? call.caller.arn
       : arnOfNamed(call, iam, 'user', callersName(UserName, call)),
-  async run(input: Input, call: IamCall, iam: Iam) {
-    if (isRootItself(input.UserName, call)) return run(input, undefined, call, iam);
-    const name = callersName(input.UserName, call);
-    return run(input, await iam.directory.require(call.account, 'user', name), call, iam);
-  },
-});
+  find: ({ UserName }, call, { directory }) =>
+    isRootItself(UserName, call)
+      ? undefined
+      : directory.require(call.account, 'user', callersName(UserName, call)),
+};
