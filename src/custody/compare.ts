@@ -7,8 +7,8 @@ import type { MaterialHistory } from './collect/key-history.ts';
 import { EXPORT_HOURS, HSMS_OF_A_STORE, hsmMonth, keyMonth } from './cost/cost.ts';
 import { prices } from './cost/prices.ts';
 import type { FoundSubject } from './report/found-subject.ts';
+import type { ReporterParts } from './report/parts.ts';
 import { readersOf } from './report/readers.ts';
-import type { ReporterParts } from './report/reporter.ts';
 import { exportToKms, NEW_KEY, newClusters, newMaterial, supposeHsms } from './what-if.ts';
 
 interface Way extends Omit<EncryptionWay, 'Readers' | 'MonthlyCents'> {

@@ -10,7 +10,7 @@ import { MAX_FRAME } from '../wire/frames.ts';
 import { errorOrigin, type Log } from '../wire/process-log.ts';
 import { keyFingerprint, spkiOfKey } from './certificates.ts';
 import { lockedParts } from './files/open-store.ts';
-import { AES_KEY_SIZE } from './keys/keys.ts';
+import { AES_KEY_SIZE } from './keys/message-cipher.ts';
 import { RsaGenerator } from './objects/generate.ts';
 import { clusterOperations } from './operations/cluster.ts';
 import { keyOperations } from './operations/keys.ts';

@@ -10,10 +10,11 @@ import type { Superblock } from './files/superblock.ts';
 import { TamperWatch } from './files/tamper-watch.ts';
 import type { Vault } from './files/vault.ts';
 import type { PeerLinks } from './members/peer-links.ts';
+import { closeHsm, openHsm } from './open-hsm.ts';
 import type { Hsm } from './operations/operation.ts';
 import { HsmError } from './protocol/errors.ts';
 import type { HsmState } from './protocol/values.ts';
-import { closeHsm, type HsmIds, openHsm } from './unlocked-hsm.ts';
+import type { HsmIds } from './unlocked-hsm.ts';
 import { Sessions } from './users/sessions.ts';
 
 export type StartRequest = HostRequest<'start'>;

@@ -4,21 +4,14 @@
 import type { KeyObject } from 'node:crypto';
 import { canonicalJson } from '../core/canonical-json.ts';
 import { signWith } from './certificates.ts';
-import type { Mark } from './client/host-link.ts';
 import type { AuditLog } from './files/audit-log.ts';
 import type { ValueOf } from './files/objects.ts';
 import type { Vault } from './files/vault.ts';
-import { Device, type DeviceHooks } from './keys/device.ts';
-import { Keys } from './keys/keys.ts';
-import { Restrictions } from './keys/restrictions.ts';
-import { UseCounts } from './keys/use-counts.ts';
+import type { UseCounts } from './keys/use-counts.ts';
 import type { PeerLinks } from './members/peer-links.ts';
-import type { Hsm } from './operations/operation.ts';
 import { HsmError, membersDown } from './protocol/errors.ts';
 import { encodeReceipt, RECEIPT_PREFIX, type Statement } from './protocol/receipts.ts';
-import { RollbackMark } from './rollback-mark.ts';
 import type { Sessions } from './users/sessions.ts';
-import { Users } from './users/users.ts';
 
 export interface HsmIds {
   readonly clusterId: string;
@@ -114,47 +107,6 @@ export class UnlockedHsm {
   #others(): readonly string[] {
     return this.members.filter((id) => id !== this.parts.ids.hsmId);
   }
-}
-
-interface OpenParts extends Pick<UnlockedHsmParts, 'ids' | 'audit' | 'peers' | 'sessions'> {
-  /** Sends a rollback mark to the host. */
-  readonly mark: (mark: Mark) => Promise<unknown>;
-  readonly device: DeviceHooks;
-}
-
-/** Creates the services that operations use, and starts signing the audit log. The vault must already be loaded. */
-export function openHsm(vault: Vault, { mark, device, ...parts }: OpenParts): Hsm {
-  const { audit, peers, sessions } = parts;
-  const rollbackMark = new RollbackMark(
-    () => ({ ...vault.store.log.end, changes: vault.sequence(vault.hsmId) }),
-    mark,
-  );
-  const flushMark = () => rollbackMark.flush();
-  const hsm = new UnlockedHsm({ ...parts, vault, uses: new UseCounts(audit), flushMark });
-  const keys = new Keys(hsm);
-  vault.changed = (kind, id) => {
-    if (kind === 'attribute') keys.attributeChanged(id);
-    if (kind === 'member') peers.closeUnapproved();
-    if (kind === 'key' && vault.get('key', id) === undefined) hsm.uses.end(id);
-    if (kind === 'device') device.changed();
-    // A session ends when its user's password changes, whichever member changed it.
-    if (kind === 'user') sessions.endOthers(id, vault.get('user', id)?.version);
-  };
-  audit.signWith((signed) => signWith(hsm.identity.key)(signed));
-  return {
-    hsm,
-    users: new Users(hsm),
-    keys,
-    restrictions: new Restrictions(hsm, keys),
-    device: new Device(hsm, device),
-  };
-}
-
-/** Writes the counts that are only in memory to the audit log, and leaves the device. */
-export function closeHsm({ hsm, users, device }: Hsm): void {
-  device.close();
-  hsm.uses.close();
-  users.close();
 }
 
 function required<T>(value: T | undefined, what: string): T {

@@ -10,13 +10,8 @@ import {
   type AbandonedParts,
   startUploadExpiry,
 } from '../../src/services/s3/model/multipart/abandoned-uploads.ts';
-import {
-  newUploadId,
-  partRowId,
-  partTable,
-  uploadRowId,
-  uploadTable,
-} from '../../src/services/s3/model/multipart/uploads.ts';
+import { partTable, uploadTable } from '../../src/services/s3/model/multipart/upload-rows.ts';
+import { newUploadId, partRowId, uploadRowId } from '../../src/services/s3/model/multipart/uploads.ts';
 import { StorageReclaimer } from '../../src/services/s3/model/storage/storage-reclaimer.ts';
 import { startKms } from '../support/kms.ts';
 import { overwriteRow } from '../support/rows.ts';

@@ -16,8 +16,8 @@ import { CallerPermissions, compileStored, type Permissions } from '../../src/pl
 import { bounds, type CallerSet } from '../../src/platform/auth/policy/bounds.ts';
 import { PolicyAuthorizer } from '../../src/platform/auth/policy-authorizer.ts';
 import { principalArnOf } from '../../src/platform/auth/principal-of.ts';
-import type { KeyTarget } from '../../src/services/kms/handler.ts';
 import { fixedKeyValues } from '../../src/services/kms/index.ts';
+import type { KeyTarget } from '../../src/services/kms/rules/condition-values.ts';
 
 /** Returns the nodes of the custody graph that stand for a caller. */
 function nodesOf(caller: Caller, own: Permissions): readonly { callers: CallerSet; own?: Permissions }[] {

@@ -1,31 +1,16 @@
 /** One question, answered in four short sentences: can they read it, why, who would notice, what would stop it. */
+
 import type { AccessPath } from '../collect/access-path.ts';
 import type { Facts } from '../facts.ts';
 import type { Subject } from '../judge.ts';
 import { detectionSentences } from '../report/headline.ts';
 import { capitalize, partyWords, tenantKinds } from '../report/party-names.ts';
-import { type Ability, abilities, type ReadAccess, readAccessOfActors } from '../report/read-access.ts';
+import { abilities, type ReadAccess, readAccessOfActors } from '../report/read-access.ts';
 import { othersWords } from '../report/verdict-words.ts';
+import type { Answer } from './answer.ts';
 import { explainByHiddenPath, explainByPath, isNegative, limitsOfNo } from './by-path.ts';
 import { type FoundActors, findActors, UNDER_EVERY_LAW } from './find-actors.ts';
 import { explainByOrder, reasonSentence } from './reason.ts';
-
-export interface Answer {
-  /** The actor's id in the report. */
-  readonly actor: string;
-  /** The parties that the question names. */
-  readonly parties: readonly string[];
-  readonly ability: Ability;
-  readonly answer: string;
-  readonly because: string;
-  /** The calls by which the actor would read it, if its own credentials are enough. */
-  readonly path?: AccessPath;
-  readonly noticed: string;
-  /** advice.ts replaces this if it finds a remedy. */
-  readonly stops: string;
-  /** The assumptions behind the answer. */
-  readonly notes: readonly string[];
-}
 
 /**
  * Answers for the most capable actor that `who` names. `what` is the subject's display name. Throws SubjectError if no

@@ -7,7 +7,7 @@ import { ANYBODY, credentialName, HIDDEN_ACCOUNT } from '../collect/names.ts';
 import { coversAny } from '../evaluate/coalition.ts';
 import { goal, type Judged } from '../judge.ts';
 import { capitalize, partyWords } from '../report/party-names.ts';
-import type { Answer } from './ask.ts';
+import type { Answer } from './answer.ts';
 
 /** Explains a "Yes" by the actor's path through the API. It becomes "Possibly" if it rests on uncertain paths alone. */
 export function explainByPath(

@@ -6,12 +6,12 @@ import { UNKNOWN_POOL } from '../../services/ec2/index.ts';
 import { bucketArn } from '../../services/s3/index.ts';
 import { assumed, recorded, withBasis } from '../basis.ts';
 import type { Fact, FactWithoutBasis, PartyKind } from '../facts.ts';
-import type { AccessPath, Cuts } from './access-path.ts';
-import type { Question } from './collector.ts';
+import type { Cuts } from './access-path.ts';
 import { disksUnder } from './disks.ts';
 import { bucketGate, type Gate, keyGate, relativeGates } from './gates.ts';
 import { originOf } from './issued.ts';
 import type { KeyHistory } from './key-history.ts';
+import type { AccountsWithAccess } from './key-use.ts';
 import {
   ANY_ACCOUNT,
   ANYBODY,
@@ -25,25 +25,10 @@ import {
 } from './names.ts';
 import { pastReadNotes, type ReadResource } from './past-reads.ts';
 import type { People } from './people.ts';
+import type { Question } from './question.ts';
 import { isCertain, type Path, type Reach } from './reach.ts';
 import type { Credentials, KnownBackup, Sources } from './sources.ts';
 import type { XksProxies } from './xks-proxies.ts';
-
-export interface AccountsWithAccess {
-  /** Whether any principal in the key's own account could use it, or change its policy. */
-  readonly own: boolean;
-  /** Other origins: account ids, `issuer HOST`, `*` for every account, or `anybody`. */
-  readonly others: readonly string[];
-  readonly paths: readonly AccessPath[];
-}
-
-/** The caller that a question is about. It becomes a party, even if it has no access. */
-export interface NamedCaller {
-  /** An origin, or the ARN of a user or role. */
-  readonly origin: string;
-  /** For a user or role, its name in receipts. */
-  readonly holder?: string;
-}
 
 interface CallersParts {
   readonly sources: Sources;

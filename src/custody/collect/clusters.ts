@@ -26,7 +26,6 @@ import {
   keyStoreTable,
 } from '../../services/kms/index.ts';
 import { backupExists } from './backups.ts';
-import type { Names } from './declared.ts';
 import type {
   HsmCluster,
   HsmFacts,
@@ -45,6 +44,7 @@ import {
   hsmName,
   hsmStoreName,
   kmsUserName,
+  type Names,
   sealAtName,
   sealPlaceAt,
   storageKeyName,

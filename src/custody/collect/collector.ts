@@ -10,11 +10,10 @@ import type { Disk } from '../../services/ec2/index.ts';
 import { recorded, toIsoTime, withBasis } from '../basis.ts';
 import { type DeclaredSince, missingDeclarations } from '../declarations.ts';
 import type { Fact, Facts } from '../facts.ts';
-import type { Subject } from '../judge.ts';
 import type { AccessPath, Cuts } from './access-path.ts';
 import { type BackupGroup, backupFacts, groupBackups, restoringFacts } from './backups.ts';
-import { type BucketKeyOf, bucketKeyFacts } from './bucket-keys.ts';
-import { Callers, type NamedCaller } from './callers.ts';
+import { bucketKeyFacts } from './bucket-keys.ts';
+import { Callers } from './callers.ts';
 import {
   type ContentProvider,
   contentProviderFacts,
@@ -38,13 +37,8 @@ import { type CustodianContext, withCustodians } from './custodians.ts';
 import { dataKeyFacts, keyOutputsOf } from './data-keys.ts';
 import { checkDeclarations, declaredFacts } from './declared.ts';
 import { disclosureFacts, hasNotices } from './disclosures.ts';
-import { type DiskSubject, Disks } from './disks.ts';
-import {
-  type EarlierBucket,
-  type EarlierMaterial,
-  objectKeyFacts,
-  withEarlierMaterials,
-} from './earlier-keys.ts';
+import { Disks } from './disks.ts';
+import { objectKeyFacts, withEarlierMaterials } from './earlier-keys.ts';
 import { type AccessPeriod, accessPeriodsOf, formerFacts } from './exposures.ts';
 import { type ClusterWithMaterial, hsmFacts, mayHaveUnknownExports } from './hsm.ts';
 import type { UnreachableClusters } from './hsm-facts.ts';
@@ -56,29 +50,11 @@ import { materialFacts } from './materials.ts';
 import { ANY_ACCOUNT, XKS_PROVIDER } from './names.ts';
 import { databaseHistory, machinesOf, withDistinctNodes } from './nodes.ts';
 import { People, peopleFacts } from './people.ts';
+import type { Question } from './question.ts';
 import { Reach } from './reach.ts';
 import { findSecrets, secretFacts, sessionKeyFacts } from './secrets.ts';
 import type { Credentials, KnownBackup, Machine, Sources } from './sources.ts';
 import { XksProxies } from './xks-proxies.ts';
-
-/** The subject to judge, with its keys. */
-export interface Question {
-  readonly subject: Subject;
-  readonly keys: readonly KeyHistory[];
-  readonly caller?: NamedCaller | undefined;
-  /** The materials that protect a bucket or object. Absent for a key, which is evaluated with all its materials. */
-  readonly materials?: readonly string[];
-  /** The other materials that its objects were under before. */
-  readonly earlier?: readonly EarlierMaterial[];
-  readonly earlierBuckets?: readonly EarlierBucket[];
-  /** The keys of the buckets that the report is about. */
-  readonly bucketKeys?: readonly BucketKeyOf[];
-  readonly disk?: DiskSubject | undefined;
-  /** A pool that had a copy. Its past readers count. */
-  readonly copiedToPool?: string;
-  /** The collector adds these: the disks that may have content of `disk`, or the attached volumes of a key. */
-  readonly relatives?: readonly Disk[];
-}
 
 export interface Collected {
   readonly facts: Facts;

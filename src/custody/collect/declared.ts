@@ -3,7 +3,7 @@
 import type { Declared } from '../declarations.ts';
 import { partiesIn } from '../defaults.ts';
 import { type Fact, type FactName, factText, OPERATOR, partyKinds, TENANT, vocabulary } from '../facts.ts';
-import { DATA_FOLDER, DATABASE, FRONT, SEAL } from './names.ts';
+import { DATA_FOLDER, DATABASE, FRONT, type Names, SEAL } from './names.ts';
 import type { Machine } from './sources.ts';
 
 const isFactName = (name: string): name is FactName => Object.hasOwn(vocabulary, name);
@@ -21,15 +21,6 @@ function fieldValue(fact: FactName, key: string, value: string): unknown {
   const fields: Readonly<Record<string, unknown>> = vocabulary[fact];
   if (fields[key] === 'count') return Number(value);
   return fields[key] === 'texts' ? value.split(', ') : value;
-}
-
-/** The existing parts, by the names that facts use for them. */
-export interface Names {
-  readonly hosts: readonly string[];
-  readonly users: readonly string[];
-  readonly processes: readonly string[];
-  readonly places: readonly string[];
-  readonly secrets: readonly string[];
 }
 
 export interface KnownNames extends Names {

@@ -2,8 +2,8 @@
 
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
-import type { Disclosed } from '../../platform/service/custodians/notices.ts';
 import {
+  type Disclosed,
   disclosedPrefix,
   disclosedTable,
   noticeTable,
@@ -14,8 +14,8 @@ import { bucketArn } from '../../services/s3/index.ts';
 import { areSeparate } from '../ask/jurisdictions.ts';
 import { recorded, withBasis } from '../basis.ts';
 import { type Fact, type FactWithoutBasis, factsOfKind } from '../facts.ts';
-import type { Question } from './collector.ts';
 import { sseS3Name } from './names.ts';
+import type { Question } from './question.ts';
 
 export const hasNotices = async (rows: Rows): Promise<boolean> =>
   (await rows.scan(noticeTable, '', { limit: 1 })).length > 0;

@@ -11,20 +11,15 @@ import {
 import { enforced, recorded, withBasis } from '../basis.ts';
 import { CLEAR, type Fact, type FactWithoutBasis } from '../facts.ts';
 import { type BackupGroup, backupExists } from './backups.ts';
-import type { Question } from './collector.ts';
 import { type AccessPeriod, exposures } from './exposures.ts';
 import { type KeyHistory, kmsKeyHistory } from './key-history.ts';
 import type { MaterialContext } from './materials.ts';
 import { DATA_FOLDER, DATABASE, FRONT, SEAL, UNENCRYPTED, VOLUME_HOST, VOLUME_KEY } from './names.ts';
 import { keyNameOf, type ObjectsUnder, resolveMaterial } from './objects.ts';
 import type { People } from './people.ts';
+import type { DiskSubject, Question } from './question.ts';
 import type { KnownBackup } from './sources.ts';
 import { volumeMachineFacts } from './volume-machines.ts';
-
-export interface DiskSubject extends Disk {
-  /** The remedy that is being tried. `replaced` means that the owner has deleted all of its earlier copies. */
-  readonly supposed?: 'detached' | 'replaced';
-}
 
 /** Models the lack of a key, or a data key in the volume host, as a key, so that the same rules apply. */
 export function volumeKeyHistory(id: typeof UNENCRYPTED | typeof VOLUME_KEY, disk: Disk): KeyHistory {

@@ -1,36 +1,12 @@
 /** Decides which of the keys that objects were under before still count: rule 24. */
 
-import type { StoredBucket } from '../../services/s3/index.ts';
 import { recorded, withBasis } from '../basis.ts';
 import { type Fact, factsOfKind } from '../facts.ts';
 import { backupExists } from './backups.ts';
-import type { Question } from './collector.ts';
 import type { AccessPeriod } from './exposures.ts';
-import type { KeyHistory } from './key-history.ts';
 import { OBJECT_KEY } from './names.ts';
+import type { EarlierMaterial, Question } from './question.ts';
 import type { KnownBackup } from './sources.ts';
-
-/** Times are milliseconds since the epoch. */
-export interface EarlierMaterial {
-  /** Undefined if the history is not known. */
-  readonly under: { readonly key: KeyHistory; readonly material: string } | undefined;
-  /** Undefined while the database may have a row under it. */
-  readonly lastStored: number | undefined;
-  /** Whether an object still has the object key of that time. */
-  readonly isRewrapped: boolean;
-  /** The bucket that may still serve the content under it, as an older version or as the source of a copy. */
-  readonly servedBy?: StoredBucket | undefined;
-}
-
-/** A bucket that the content has been in. Its readers count even after the last row there is erased. */
-export interface EarlierBucket {
-  /** Undefined if the history was too long, or if its key is hidden from the tenant who asks. */
-  readonly name: string | undefined;
-  /** Milliseconds since the epoch, or 0 if the bucket has been deleted. */
-  readonly created: number;
-  /** False if it has been deleted, or is hidden from the tenant who asks. */
-  readonly isVisible: boolean;
-}
 
 /** Returns the backups that may have objects under the material. */
 export const backupsWith = (

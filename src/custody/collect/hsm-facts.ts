@@ -1,6 +1,6 @@
 /** The interface through which collectors query HSM clusters and custom key stores. clusters.ts implements it. */
 import type { AccountId, AccountRegion } from '../../core/ids.ts';
-import type { Names } from './declared.ts';
+import type { Names } from './names.ts';
 
 export interface HsmMember {
   readonly id: string;

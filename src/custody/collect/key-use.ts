@@ -3,16 +3,25 @@
  * role. An account's credentials count as one, because its administrators can act as any of its principals. A key that
  * is disabled or pending deletion counts as usable, because such a credential can re-enable it.
  */
+
 import type { ClusterRecord } from '../../services/cloudhsm/index.ts';
 import { isPermanent, isToBeDeleted, isUsableMaterial } from '../../services/kms/index.ts';
 import { enforced, withBasis } from '../basis.ts';
 import { type Fact, type Facts, type FactWithoutBasis, factsOfKind } from '../facts.ts';
-import type { AccountsWithAccess } from './callers.ts';
+import type { AccessPath } from './access-path.ts';
 import type { ClusterWithMaterial } from './hsm.ts';
 import { isPresent, type KeyHistory } from './key-history.ts';
 import { COMMAND, credentialName, FRONT, hsmName } from './names.ts';
 import type { People } from './people.ts';
 import type { Machine } from './sources.ts';
+
+export interface AccountsWithAccess {
+  /** Whether any principal in the key's own account could use it, or change its policy. */
+  readonly own: boolean;
+  /** Other origins: account ids, `issuer HOST`, `*` for every account, or `anybody`. */
+  readonly others: readonly string[];
+  readonly paths: readonly AccessPath[];
+}
 
 export const EVERY_CREDENTIAL: AccountsWithAccess = { own: true, others: [], paths: [] };
 

@@ -1,7 +1,7 @@
 /** The names that declarations can refer to: docs/reference/custody.md, "Names". */
 
 import { backupExists } from './backups.ts';
-import type { KnownNames, Names } from './declared.ts';
+import type { KnownNames } from './declared.ts';
 import {
   backupName,
   COMMAND,
@@ -11,6 +11,7 @@ import {
   domainKeyName,
   ENGINE,
   FRONT,
+  type Names,
   OBJECT_BUCKET,
   SEAL,
   SEAL_FILE,

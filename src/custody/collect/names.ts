@@ -77,3 +77,12 @@ export const objectName = (bucket: string, key: string): string => `s3://${bucke
 /** Whether staff obtain a secret from the server, so that a share of it is a signature on a request. */
 export const isApprovable = (secret: string): boolean =>
   secret === COMMAND || secret.startsWith(credentialName(''));
+
+/** The existing parts, by the names that facts use for them. */
+export interface Names {
+  readonly hosts: readonly string[];
+  readonly users: readonly string[];
+  readonly processes: readonly string[];
+  readonly places: readonly string[];
+  readonly secrets: readonly string[];
+}

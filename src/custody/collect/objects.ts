@@ -25,9 +25,9 @@ import {
 } from '../../services/s3/index.ts';
 import { lastStored, listErasures } from '../erasures.ts';
 import { type BucketKeyOf, bucketKeyOf } from './bucket-keys.ts';
-import type { EarlierBucket, EarlierMaterial } from './earlier-keys.ts';
 import { customerKeyHistory, type KeyName, kmsKeyHistory, s3RootHistory } from './key-history.ts';
 import { customerKeysName, s3RootName } from './names.ts';
+import type { EarlierBucket, EarlierMaterial } from './question.ts';
 import type { Sources } from './sources.ts';
 
 export interface ObjectsUnder {

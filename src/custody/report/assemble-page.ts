@@ -12,8 +12,8 @@ import { type Fact, factText } from '../facts.ts';
 import { assumptionsOf } from './assumptions.ts';
 import { describeLog } from './checkpoint.ts';
 import { custodianNotes } from './custodian-notes.ts';
+import type { ReporterParts } from './parts.ts';
 import { type Omitted, REPORT_FORMAT, REPORT_VERSION, type ReportPage } from './report.ts';
-import type { ReporterParts } from './reporter.ts';
 
 export async function assemblePage(
   parts: ReporterParts,

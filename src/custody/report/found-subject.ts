@@ -2,8 +2,8 @@
 
 import type { AccountId } from '../../core/ids.ts';
 import type { ClusterRecord } from '../../services/cloudhsm/index.ts';
-import type { Question } from '../collect/collector.ts';
 import type { ObjectsUnder } from '../collect/objects.ts';
+import type { Question } from '../collect/question.ts';
 
 export const subjectKinds = [
   'key',

@@ -15,8 +15,8 @@ import type { Sources } from '../collect/sources.ts';
 import { type Fact, factsOfKind } from '../facts.ts';
 import { judge } from '../judge.ts';
 import { type FoundSubject, SubjectError } from './found-subject.ts';
+import type { ReporterParts } from './parts.ts';
 import { readAccessOfActor } from './read-access.ts';
-import type { ReporterParts } from './reporter.ts';
 import { findWithHistory } from './subjects.ts';
 
 /** Each destination costs one evaluation. */

@@ -2,10 +2,10 @@
 
 import { setImmediate as turn } from 'node:timers/promises';
 import type { Diagram, Step, WhatIf } from '../../core/shapes/lockholm.ts';
-import type { Journal } from '../../platform/audit/contract.ts';
 import { cellText, fullText } from '../answers.ts';
 import { advise } from '../ask/advice.ts';
-import { type Answer, ask, mostCapable } from '../ask/ask.ts';
+import type { Answer } from '../ask/answer.ts';
+import { ask, mostCapable } from '../ask/ask.ts';
 import { inUseNotes, isNegative } from '../ask/by-path.ts';
 import { findActors } from '../ask/find-actors.ts';
 import { findCaller } from '../ask/find-caller.ts';
@@ -13,7 +13,6 @@ import type { Cuts } from '../collect/access-path.ts';
 import { type Collected, Collector } from '../collect/collector.ts';
 import { countObjects } from '../collect/objects.ts';
 import type { Reach } from '../collect/reach.ts';
-import type { Sources } from '../collect/sources.ts';
 import { type Permitted, whoCan } from '../collect/who-can.ts';
 import { diagramsOf } from '../diagram.ts';
 import { TooManyWays } from '../evaluate/fixpoint.ts';
@@ -26,7 +25,7 @@ import { supposedSentences, supposeHsms, supposeSubject } from '../what-if.ts';
 import { assemblePage, missingOf } from './assemble-page.ts';
 import { type BuildParts, subjectReport } from './build.ts';
 import { cell as cellReport } from './cell.ts';
-import { describeLog, noticedWithWitnesses, type ReportTree } from './checkpoint.ts';
+import { describeLog, noticedWithWitnesses } from './checkpoint.ts';
 import { custodianNotes } from './custodian-notes.ts';
 import { diskNotes } from './disk-subjects.ts';
 import { type FoundSubject, SubjectError } from './found-subject.ts';
@@ -35,22 +34,13 @@ import { collectWithCopies } from './made-copies.ts';
 import { unsavedSecretsNotes } from './notes.ts';
 import type { Group } from './packed.ts';
 import { pageOfSubjects } from './pages.ts';
+import type { ReporterParts } from './parts.ts';
 import { readAccessBy } from './read-access.ts';
 import { readersOf } from './readers.ts';
 import type { Omitted, ReportPage, SubjectReport } from './report.ts';
 import { findWithHistory } from './subjects.ts';
 import { accessWords } from './verdict-words.ts';
 import { shortName } from './words.ts';
-
-export interface ReporterParts extends Sources {
-  readonly journal: Pick<Journal, 'size' | 'read' | 'catchUp'>;
-  readonly tree: ReportTree;
-  /** Whether to answer as if this machine were switched off. */
-  readonly isStopped?: boolean;
-  readonly whatIf?: readonly WhatIf[];
-  /** Called before each evaluation, to delay it or to refuse it with SubjectError. */
-  readonly admit?: (found: FoundSubject, collected: Collected) => Promise<void>;
-}
 
 export interface FullAnswer extends Answer {
   readonly subject: string;

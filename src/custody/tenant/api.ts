@@ -7,10 +7,11 @@ import { custodyApi, PAGE, refuseUnknown } from '../api.ts';
 import { compareEncryption } from '../compare.ts';
 import { listKeyDependents } from '../key-dependents.ts';
 import { findingsOf } from '../report/findings.ts';
+import type { ReporterParts } from '../report/parts.ts';
 import { OPERATOR_AS_ONE } from '../report/party-names.ts';
 import { readAccessOf } from '../report/read-access.ts';
 import type { SubjectReport } from '../report/report.ts';
-import { Reporter, type ReporterParts } from '../report/reporter.ts';
+import { Reporter } from '../report/reporter.ts';
 import { aboutWords, assumedWords, exposureLines, shortName } from '../report/words.ts';
 
 /** `sources` MUST be the view of `account`. */

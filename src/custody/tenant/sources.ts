@@ -15,12 +15,11 @@ import { lineageIds } from '../../services/kms/index.ts';
 import { bucketsByAccount } from '../../services/s3/index.ts';
 import { type ClusterParts, Clusters } from '../collect/clusters.ts';
 import type { Collected } from '../collect/collector.ts';
-import type { Names } from '../collect/declared.ts';
 import { originOf } from '../collect/issued.ts';
-import { HIDDEN_ACCOUNT } from '../collect/names.ts';
+import { HIDDEN_ACCOUNT, type Names } from '../collect/names.ts';
 import { type Declared, missingDeclarations } from '../declarations.ts';
 import { type FoundSubject, SubjectError } from '../report/found-subject.ts';
-import type { ReporterParts } from '../report/reporter.ts';
+import type { ReporterParts } from '../report/parts.ts';
 import { declarationsFor, type Viewer } from './declarations.ts';
 import { rowsOfAccount } from './rows.ts';
 

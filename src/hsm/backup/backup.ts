@@ -8,8 +8,7 @@ import { GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../core/gcm.t
 import { bytes, FrameError, struct, Writer } from '../../wire/codec.ts';
 import { kinds } from '../files/objects.ts';
 import { type Change, decodeChanges, encodeChanges } from '../files/vault.ts';
-import { AES_KEY_SIZE } from '../keys/keys.ts';
-import { newAesKey } from '../keys/message-cipher.ts';
+import { AES_KEY_SIZE, newAesKey } from '../keys/message-cipher.ts';
 import { HsmError } from '../protocol/errors.ts';
 import type { Wrap } from '../unlock/wraps.ts';
 import type { UnlockedHsm } from '../unlocked-hsm.ts';

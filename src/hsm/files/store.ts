@@ -1,7 +1,6 @@
 /** The store of an HSM: a log and a superblock. `append` returns once both are durable. */
 import type { KeyObject } from 'node:crypto';
-import { AES_KEY_SIZE } from '../keys/keys.ts';
-import { newAesKey } from '../keys/message-cipher.ts';
+import { AES_KEY_SIZE, newAesKey } from '../keys/message-cipher.ts';
 import { CHANGE_SPACE, HsmError } from '../protocol/errors.ts';
 import { StoreFile } from './file.ts';
 import { Log, type LogRecord, type RecordRef } from './log.ts';

@@ -23,7 +23,6 @@ import type { Session } from '../users/sessions.ts';
 
 const HANDLE_SIZE = 8;
 const LINEAGE_SIZE = 16;
-export const AES_KEY_SIZE = 32;
 const CHECK_VALUE_SIZE = 3;
 const MAX_FROM_OUTSIDE_AT_ONCE = 500;
 

@@ -68,6 +68,8 @@ export function openData(
 /** Returns `size` cryptographically secure random bytes. */
 export const randomBytesOf = (size: number): Buffer => random.take(size);
 
+export const AES_KEY_SIZE = 32;
+
 /** Generates a key of `size` bytes, and erases the temporary copy of its bytes. */
 export function newAesKey(size: number): KeyObject {
   const raw = random.take(size);

@@ -3,16 +3,8 @@ import { createSecretKey } from 'node:crypto';
 import { recipientKey } from '../../core/public-key.ts';
 import { CKA } from '../../pkcs11/constants.ts';
 import type { Material } from '../files/objects.ts';
-import {
-  AES_KEY_SIZE,
-  isShareable,
-  isStored,
-  keyOf,
-  type NewKey,
-  newHandle,
-  receiptPrefix,
-} from '../keys/keys.ts';
-import { newAesKey } from '../keys/message-cipher.ts';
+import { isShareable, isStored, keyOf, type NewKey, newHandle, receiptPrefix } from '../keys/keys.ts';
+import { AES_KEY_SIZE, newAesKey } from '../keys/message-cipher.ts';
 import { addObjects, addUnwrapped, newObject, statedKey, unwrap, wrap } from '../keys/transfers.ts';
 import { isSet, nested } from '../objects/attributes.ts';
 import { type HsmObject, objectOf } from '../objects/object.ts';

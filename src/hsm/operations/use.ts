@@ -2,8 +2,15 @@
 import { GCM_NONCE_SIZE } from '../../core/gcm.ts';
 import { andThen, type MaybePromise } from '../../core/maybe-promise.ts';
 import { CKM } from '../../pkcs11/constants.ts';
-import { AES_KEY_SIZE, inSoftware } from '../keys/keys.ts';
-import { openData, openMessage, randomBytesOf, sealData, sealMessage } from '../keys/message-cipher.ts';
+import { inSoftware } from '../keys/keys.ts';
+import {
+  AES_KEY_SIZE,
+  openData,
+  openMessage,
+  randomBytesOf,
+  sealData,
+  sealMessage,
+} from '../keys/message-cipher.ts';
 import type { HsmObject } from '../objects/object.ts';
 import { requireFunction } from '../objects/rules.ts';
 import { HsmError } from '../protocol/errors.ts';

@@ -6,7 +6,6 @@ import type { ServiceError } from '../../core/errors.ts';
 import type { HttpHead } from '../../core/http-head.ts';
 import type { Authenticator } from '../auth/authenticator.ts';
 import type { RequestBody } from './http/body-stream.ts';
-import type { CorsHandler } from './http/cors.ts';
 import type { BoundOperation, Fields } from './services.ts';
 
 /** The request that an answer belongs to. */
@@ -81,6 +80,16 @@ export interface NamedInBody {
 /** Resolves a route once its body has been read. Returns a ServiceError if the body names no usable operation. */
 export const routeTo = (route: BufferedRoute | NamedInBody, body: Buffer): BufferedRoute | ServiceError =>
   'find' in route ? route.find(body) : route;
+
+export interface CorsHandler {
+  /**
+   * Answers a preflight request, or returns undefined if it belongs to another protocol. Rejects with ServiceError if
+   * the cross-origin request is not allowed. It MUST await `catchUp` before it reads rows.
+   */
+  preflight(head: HttpHead, catchUp: () => Promise<void> | undefined): Promise<Reply> | undefined;
+  /** Resolves with the CORS response headers, as alternating names and values. */
+  headers(head: HttpHead): Promise<readonly string[]>;
+}
 
 export interface Protocol {
   readonly authenticator: Authenticator;

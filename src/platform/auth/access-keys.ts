@@ -9,9 +9,8 @@ import type { Clock } from '../../core/clock.ts';
 import { type AccountId, FIRST_ACCOUNT, PARTITION, rootArn } from '../../core/ids.ts';
 import { type Binding, encodeBinding } from '../../engine/protocol/binding.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
-import type { RowsChange, Stored } from '../database/rows-contract.ts';
-import { defineTable, joinChanges } from '../database/table.ts';
-import type { Directory } from './directory/directory.ts';
+import type { RowsChange } from '../database/rows-contract.ts';
+import { defineTable } from '../database/table.ts';
 import { entityArn, type User } from './directory/entity.ts';
 
 export interface AccessKey {
@@ -131,19 +130,6 @@ async function newAccessKey(
     token: Buffer.from(token).toString('base64'),
   };
   return { accessKeyId, secret, value, change: accessKeyTable.insert(accessKeyId, value) };
-}
-
-/** Returns the change that deletes an access key and removes it from its user's list. */
-export async function accessKeyDeletion(
-  stored: Stored<AccessKey>,
-  directory: Directory,
-): Promise<RowsChange> {
-  const { id, value } = stored;
-  const user = value.user === undefined ? undefined : await directory.byId('user', value.user);
-  const deletion = accessKeyTable.delete(stored);
-  if (user === undefined) return deletion;
-  const accessKeys = user.value.accessKeys.filter((each) => each !== id);
-  return joinChanges(await directory.change('user', user, { accessKeys }), deletion);
 }
 
 /**

@@ -1,9 +1,12 @@
 /** Finds the owner of credentials, before their signature is verified. All signature versions MUST use these checks. */
+
 import type { Caller, SessionClaims } from '../../core/call.ts';
+import type { Clock } from '../../core/clock.ts';
+import type { Engine } from '../../engine/protocol/messages.ts';
 import type { Rows, Stored } from '../database/rows-contract.ts';
 import { type AccessKey, callerOf } from './access-keys.ts';
 import { userOrRoleTable, userTable } from './directory/entity.ts';
-import { sessionCaller } from './session.ts';
+import { type SessionKeys, sessionCaller } from './session.ts';
 
 export interface Signer {
   readonly caller: Caller;
@@ -33,4 +36,13 @@ export async function findSessionSigner(
   const source = await rows.get(userOrRoleTable, claims.source);
   if (source?.value.account !== claims.account) return undefined;
   return { caller: sessionCaller(claims, source.value), userMac: source.mac };
+}
+
+/** What the verifiers of both signature versions need. */
+export interface SignatureParts {
+  readonly rows: Rows;
+  readonly engine: Engine;
+  readonly clock: Clock;
+  /** Called for every request of a session, so that a revocation also ends cached sessions. */
+  readonly sessionKeys: () => SessionKeys;
 }

@@ -1,20 +1,20 @@
 /** Verifies Signature Version 2. Its HMAC key is the secret itself, so an engine checks every signature. */
+
 import type { Caller } from '../../core/call.ts';
 import { encodeBinding } from '../../engine/protocol/binding.ts';
 import { accessKeyBinding, accessKeyTable } from './access-keys.ts';
 import type { SignedV2 } from './authenticator.ts';
 import { claimsBytes, decodeSession, isSessionLive } from './session.ts';
 import { expired, MalformedSessionToken, mismatch, unrecognized } from './signature-errors.ts';
-import { findKeySigner, findSessionSigner } from './signer.ts';
-import type { SigV4Parts } from './sigv4/verifier.ts';
+import { findKeySigner, findSessionSigner, type SignatureParts } from './signer.ts';
 
 /** Returns the signer, or rejects with the same errors as version 4. Nothing is cached. */
-export const verifyV2 = (signed: SignedV2, parts: SigV4Parts): Promise<Caller> =>
+export const verifyV2 = (signed: SignedV2, parts: SignatureParts): Promise<Caller> =>
   signed.token === undefined ? verifyAccessKey(signed, parts) : verifySession(signed, signed.token, parts);
 
 async function verifyAccessKey(
   { accessKeyId, message, signature }: SignedV2,
-  { rows, engine }: SigV4Parts,
+  { rows, engine }: SignatureParts,
 ): Promise<Caller> {
   const key = await rows.get(accessKeyTable, accessKeyId);
   const signer = key && (await findKeySigner(key, rows));
@@ -29,7 +29,7 @@ async function verifyAccessKey(
 async function verifySession(
   { accessKeyId, message, signature }: SignedV2,
   token: string,
-  { rows, engine, clock, sessionKeys }: SigV4Parts,
+  { rows, engine, clock, sessionKeys }: SignatureParts,
 ): Promise<Caller> {
   const claims = decodeSession(token);
   if (claims === undefined) throw new MalformedSessionToken();

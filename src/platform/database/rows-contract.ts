@@ -6,7 +6,6 @@
 
 import type { MaybePromise } from '../../core/maybe-promise.ts';
 import type { ChangeEntry, OutboxEvent, Row, RowRange, RowRef, ScanOptions, TableName } from './contract.ts';
-import type { Table } from './table.ts';
 
 export interface Stored<T> {
   readonly id: string;
@@ -31,15 +30,21 @@ export interface RowsChange {
   readonly after?: Promise<void>;
 }
 
+/** The part of a `Table` that reading needs: its name, and a method that carries the type of its rows. */
+export interface ReadTable<T> {
+  readonly name: TableName;
+  expect(stored: Stored<T>): RowsChange;
+}
+
 export interface Rows {
   /** Returns the row if it is cached. This is for the hot path, which must not wait. */
-  peek<T>(table: Table<T>, id: string): Stored<T> | undefined;
-  get<T>(table: Table<T>, id: string): Promise<Stored<T> | undefined>;
+  peek<T>(table: ReadTable<T>, id: string): Stored<T> | undefined;
+  get<T>(table: ReadTable<T>, id: string): Promise<Stored<T> | undefined>;
   /** Reads rows from one snapshot of the store, bypassing the cache. Missing rows are left out. */
-  getTogether<T>(refs: readonly (readonly [Table<T>, id: string])[]): Promise<readonly Stored<T>[]>;
-  scan<T>(table: Table<T>, prefix: string, options: ScanOptions): Promise<readonly Stored<T>[]>;
+  getTogether<T>(refs: readonly (readonly [ReadTable<T>, id: string])[]): Promise<readonly Stored<T>[]>;
+  scan<T>(table: ReadTable<T>, prefix: string, options: ScanOptions): Promise<readonly Stored<T>[]>;
   /** Counts rows without checking their MACs. Use it for quotas alone, never for decisions about access. */
-  count(table: Table<object>, prefix: string): Promise<number>;
+  count(table: ReadTable<object>, prefix: string): Promise<number>;
   /** Commits atomically. Rejects with StoreError `conflict` if a condition does not hold; reread before retrying. */
   commit(change: RowsChange): Promise<void>;
 }

@@ -1,5 +1,5 @@
 /** What each action gives its caller, for the custody report (docs/decisions/custody-reach.md). */
-import type { ServiceDefinition } from './definition.ts';
+import type { OperationRow } from './operation.ts';
 
 export type Effect =
   /** No way to read what is stored now. `readOnly` is no guide: Decrypt and AssumeRole have it. */
@@ -16,7 +16,11 @@ export type Effect =
 /** By action, without the service's prefix. */
 export type Effects = Readonly<Record<string, Effect>>;
 
-type Declared = Pick<ServiceDefinition, 'actionPrefix' | 'effects' | 'operations'>;
+interface Declared {
+  readonly actionPrefix: string;
+  readonly effects: Effects;
+  readonly operations: readonly Pick<OperationRow<unknown>, 'name' | 'actions'>[];
+}
 
 /** Returns the effects by full action name. An operation's action that has no entry counts as `account`. */
 export const effectsByAction = (services: readonly Declared[]): ReadonlyMap<string, Effect> =>

@@ -3,21 +3,16 @@
 import type { Caller, Service } from '../../core/call.ts';
 import { assertDefined } from '../../core/ids.ts';
 import { AwsJson } from '../api/aws-json.ts';
-import type { QueryService } from '../api/aws-query/protocol.ts';
-import { AwsQuery } from '../api/aws-query/protocol.ts';
-import type { Pipeline } from '../api/pipeline.ts';
-import { NEWEST_TLS } from '../api/pipeline.ts';
+import { AwsQuery, type QueryService } from '../api/aws-query/protocol.ts';
+import { NEWEST_TLS, type Pipeline } from '../api/pipeline.ts';
 import type { Protocol } from '../api/protocol.ts';
 import { RpcV2Cbor } from '../api/rpc-v2-cbor/protocol.ts';
-import type { BoundOperation } from '../api/services.ts';
-import { bindOperation } from '../api/services.ts';
+import { type BoundOperation, bindOperation } from '../api/services.ts';
 import type { Authenticator, FormAuthenticator } from '../auth/authenticator.ts';
 import { buildService } from './build.ts';
 import { DataKeys } from './data-keys.ts';
-import type { ServiceDefinition } from './definition.ts';
-import { principalOf } from './definition.ts';
-import type { ServiceEventParts } from './events.ts';
-import { serviceEvents } from './events.ts';
+import { principalOf, type ServiceDefinition } from './definition.ts';
+import { type ServiceEventParts, serviceEvents } from './events.ts';
 import type { OperationRequest } from './operation.ts';
 import type { Platform, SharedPlatform } from './platform.ts';
 
@@ -123,7 +118,10 @@ export class ServiceHost {
       dataKeys: new DataKeys((operation, { caller, region }, input) =>
         invoke('kms', [operation, input], { caller, region, tlsVersion: NEWEST_TLS }),
       ),
-      use: (other) => this.use(other),
+      use: <Started>(other: { readonly name: string }) => {
+        const listed = services.find((each) => each === other);
+        return this.use(assertDefined(listed, `service ${other.name}`)) as Promise<Started>;
+      },
     };
   }
 }

@@ -4,6 +4,7 @@ import type { Call } from '../../core/call.ts';
 import type { Clock } from '../../core/clock.ts';
 import type { Region } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
+import type { MaybePromise } from '../../core/maybe-promise.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
 import type { Device } from '../../hsm-host/devices.ts';
 import type { HsmHosts } from '../../hsm-host/hosts.ts';
@@ -18,9 +19,9 @@ import type { FreeSpace } from '../files/disk-space.ts';
 import type { ClockGuard } from '../jobs/clock-guard.ts';
 import type { LeaderWork } from '../jobs/leader.ts';
 import type { DataKeys } from './data-keys.ts';
-import type { ServiceDefinition } from './definition.ts';
 import type { EventsOf } from './events.ts';
 import type { OperationRequest } from './operation.ts';
+import type { ResourceType } from './resource.ts';
 
 /** The part that all services share. */
 export interface SharedPlatform {
@@ -88,7 +89,10 @@ export interface BackupView {
 
 export interface Platform extends SharedPlatform {
   /** All services of the server. */
-  readonly services: readonly ServiceDefinition[];
+  readonly services: readonly {
+    readonly name: string;
+    readonly resources: readonly ResourceType<object>[];
+  }[];
   /** Journals what this service does without a request. */
   readonly events: EventsOf<string>;
   /** Calls KMS with the caller's permissions, via this service. */
@@ -99,8 +103,11 @@ export interface Platform extends SharedPlatform {
     request: OperationRequest,
     call: Pick<Call, 'caller' | 'region' | 'tlsVersion'>,
   ): Promise<unknown>;
-  /** Starts another service if necessary, and returns the result of its `start`. */
-  use<Deps, Started extends Deps>(service: ServiceDefinition<Deps, Started>): Promise<Started>;
+  /** Starts another of `services` if necessary, and returns the result of its `start`. */
+  use<Started>(service: {
+    readonly name: string;
+    start(platform: Platform): MaybePromise<Started>;
+  }): Promise<Started>;
 }
 
 /** An entry of the operator's allow-list for the proxies of external key stores. */

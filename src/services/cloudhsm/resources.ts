@@ -2,18 +2,16 @@
 
 import type { Resolver } from '../../platform/service/operation.ts';
 import { existing, noResource } from '../../platform/service/resolvers.ts';
-import type { ResourceType, TagAccess } from '../../platform/service/resource.ts';
-import { regionalResource } from '../../platform/service/resource.ts';
-import type { StoredBackup } from './backup.ts';
-import { hsmBackupTable } from './backup.ts';
+import { type ResourceType, regionalResource, type TagAccess } from '../../platform/service/resource.ts';
+import { hsmBackupTable, type StoredBackup } from './backup.ts';
 import { requireBackup } from './backups.ts';
 import type { CloudHsm } from './cloudhsm.ts';
 import { tagsOf } from './cluster/describe.ts';
-import type { StoredCluster } from './cluster.ts';
 import { clusterTable } from './cluster.ts';
 import { requireCluster } from './clusters.ts';
 import { invalidRequest } from './errors.ts';
 import { backupArn, clusterArn } from './ids.ts';
+import type { Tagged } from './tags.ts';
 
 const tagging: Omit<TagAccess<object>, 'of'> = {
   action: 'cloudhsm:TagResource',
@@ -66,10 +64,6 @@ export const policyOwner: Resolver<
   };
   return { targets, resolved };
 };
-
-export type Tagged =
-  | { readonly kind: 'cluster'; readonly stored: StoredCluster }
-  | { readonly kind: 'backup'; readonly stored: StoredBackup };
 
 /** For an operation on the cluster or backup that ResourceId names. */
 export const clusterOrBackup: Resolver<{ readonly ResourceId: string }, Tagged, CloudHsm> = async (

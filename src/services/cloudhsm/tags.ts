@@ -6,10 +6,9 @@ import { MAX_TAGS, tagMerger, tagValidator } from '../../core/tags.ts';
 import { type Mode, modes } from '../../hsm/protocol/values.ts';
 import { isNetwork } from '../../platform/api/http/trusted-proxies.ts';
 import type { RowsChange } from '../../platform/database/rows-contract.ts';
-import { putBackup } from './backup.ts';
-import { putCluster } from './cluster.ts';
+import { putBackup, type StoredBackup } from './backup.ts';
+import { putCluster, type StoredCluster } from './cluster.ts';
 import { limitExceeded, tagError } from './errors.ts';
-import type { Tagged } from './resources.ts';
 
 /** `attended` or `unattended`, given to CreateCluster: docs/use/hsm.md. */
 export const MODE_TAG = 'lockholm:mode';
@@ -71,6 +70,10 @@ export const mergeTags = tagMerger<Tag>(
   ({ Key }) => Key,
   () => limitExceeded(`A resource has at most ${MAX_TAGS} tags.`),
 );
+
+export type Tagged =
+  | { readonly kind: 'cluster'; readonly stored: StoredCluster }
+  | { readonly kind: 'backup'; readonly stored: StoredBackup };
 
 /** Replaces the tags of a cluster or backup. */
 export const putTags = (resource: Tagged, tags: readonly Tag[]): RowsChange =>

@@ -2,10 +2,10 @@
 import type { Operation, Resolution } from '../../core/call.ts';
 import type { Json } from '../../core/json.ts';
 import type { RowsChange } from '../../platform/database/rows-contract.ts';
-import type { AccountRow, CustomRow, KeyRow, KeyTarget, KmsRow } from './handler.ts';
 import { arnOf } from './key.ts';
 import type { Kms, KmsCall } from './kms.ts';
-import { conditionValues } from './rules/condition-values.ts';
+import type { AccountRow, CustomRow, KeyRow, KmsRow } from './row.ts';
+import { conditionValues, type KeyTarget } from './rules/condition-values.ts';
 import { type FoundKey, findKey, keyTarget, requireFound } from './rules/find-key.ts';
 import { grantCheckFor } from './rules/grant-matching.ts';
 import { requireKey } from './rules/key-rule.ts';

@@ -2,7 +2,7 @@
 
 import type { RowsChange } from '../../platform/database/rows-contract.ts';
 import { type KeyFacts, type KeyRecord, keyRowId, keyTable } from './key.ts';
-import type { StoredKey } from './kms.ts';
+import type { StoredKey } from './keys.ts';
 
 /** Returns the change that inserts a key. It conflicts if the id is taken. */
 export const putNewKey = (value: KeyRecord): RowsChange => keyTable.insert(keyRowId(value, value.id), value);

@@ -4,8 +4,13 @@
  * never scans. Rows of `grant-by-retirer` list the grants that a principal can retire.
  */
 
-import type { AccountId, AccountRegion, KeyId, Region } from '../../core/ids.ts';
-import { accountRegionPrefix } from '../../core/ids.ts';
+import {
+  type AccountId,
+  type AccountRegion,
+  accountRegionPrefix,
+  type KeyId,
+  type Region,
+} from '../../core/ids.ts';
 import { cacheKeyOf, LruCache, MIB, smallValue } from '../../core/lru-cache.ts';
 import type { MaybePromise } from '../../core/maybe-promise.ts';
 import type { GrantConstraints, GrantOperation } from '../../core/shapes/kms.ts';
@@ -15,7 +20,7 @@ import { defineIndex, defineTable, indexSource, joinChanges } from '../../platfo
 import { putKey } from './change.ts';
 import { limitExceeded } from './errors.ts';
 import { arnOf, type KeyRecord } from './key.ts';
-import type { StoredKey } from './kms.ts';
+import type { StoredKey } from './keys.ts';
 
 export interface GrantRecord {
   /** 64 hexadecimal digits. */

@@ -12,7 +12,7 @@ import { importKeyBinding } from './backends/engine-imports.ts';
 import { expiredImportToken, foreignImportToken, invalidImportToken, throttled } from './errors.ts';
 import { encodeImportToken, parseImportToken } from './import-token.ts';
 import { type KeyRecord, keyRowId, keyTable } from './key.ts';
-import type { StoredKey } from './kms.ts';
+import type { StoredKey } from './keys.ts';
 import { timers } from './timers.ts';
 
 /** KMS API reference, "GetParametersForImport". */

@@ -93,7 +93,6 @@ export {
 } from './export-receipts.ts';
 export { type ExternalStoreRecord, externalStoreTable } from './external-store.ts';
 export { type GrantRecord, Grants } from './grants.ts';
-export type { KmsRow } from './handler.ts';
 export { arnOf, isToBeDeleted, type KeyRecord, keyRowId, keyTable } from './key.ts';
 export {
   credentialTable,
@@ -105,8 +104,9 @@ export {
 } from './key-store.ts';
 export { isProxyOutage } from './key-stores/external/failures.ts';
 export { KeyStores } from './key-stores.ts';
+export type { StoredKey } from './keys.ts';
 export { parseKeyName } from './keys.ts';
-export type { Kms, StoredKey } from './kms.ts';
+export type { Kms } from './kms.ts';
 export {
   allImports,
   type Holder,
@@ -122,6 +122,7 @@ export { materialTable } from './materials.ts';
 export { findNamedKey } from './operator/find-key.ts';
 export { type GivenCiphertext, materialIdOf, OrderKeys } from './order-keys.ts';
 export { regionsOf, relatedArns } from './related-keys.ts';
+export type { KmsRow } from './row.ts';
 export { conditionValues, fixedKeyValues } from './rules/condition-values.ts';
 export { isPermanent, isUsableMaterial } from './rules/imported-material.ts';
 export { stateOf } from './rules/key-states.ts';

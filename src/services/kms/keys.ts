@@ -1,5 +1,6 @@
 /** Finds the key that a request names, in any of the four forms of a KeyId. */
 
+import type { Call } from '../../core/call.ts';
 import { deniedOrMissing } from '../../core/errors.ts';
 import {
   type AccountRegion,
@@ -15,13 +16,12 @@ import {
   parseKeyId,
 } from '../../core/ids.ts';
 import type { MaybePromise } from '../../core/maybe-promise.ts';
-import type { Rows } from '../../platform/database/rows-contract.ts';
+import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
 import type { Aliases } from './aliases.ts';
 import { invalidArn, notFound } from './errors.ts';
-import { keyRowId, keyTable, storeIdOf } from './key.ts';
+import { type KeyRecord, keyRowId, keyTable, storeIdOf } from './key.ts';
 import type { AnyKeyStore } from './key-store.ts';
 import type { KeyStores } from './key-stores.ts';
-import type { KmsCall, StoredKey } from './kms.ts';
 
 /** `any` = key id, key ARN, alias name, alias ARN. */
 export type KeyForms = 'any' | 'id-or-arn';
@@ -32,11 +32,18 @@ export type KeyName = { readonly accountRegion: AccountRegion; readonly arn: str
   | { readonly kind: 'alias'; readonly alias: AliasName }
 );
 
+/** A key's row, with the current record of its custom key store if it has one. */
+export type StoredKey = Stored<KeyRecord> & { readonly store?: AnyKeyStore };
+
 /**
  * Parses a KeyId without looking it up. Throws the same errors as AWS, in the same order: for the form of the ARN, its
  * Region, its account, then its resource.
  */
-export function parseKeyName(text: string, call: KmsCall, forms: KeyForms): KeyName {
+export function parseKeyName(
+  text: string,
+  call: Pick<Call, 'account' | 'region' | 'caller' | 'operation'>,
+  forms: KeyForms,
+): KeyName {
   const { account, region } = call;
   if (!text.startsWith('arn:')) return parseResource(text, { account, region }, forms, `'${text}'`);
   const arn = parseArn(text);

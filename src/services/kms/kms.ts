@@ -4,7 +4,7 @@ import type { Call } from '../../core/call.ts';
 import type { Region } from '../../core/ids.ts';
 import type { LastUsage } from '../../platform/audit/views/journal-views.ts';
 import type { Authorizer } from '../../platform/auth/authorizer.ts';
-import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
+import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
 import type { Log } from '../../wire/process-log.ts';
 import type { Aliases } from './aliases.ts';
 import type { Recipients } from './attestation/recipients.ts';
@@ -13,9 +13,7 @@ import type { ServiceEvents } from './events.ts';
 import type { Grants } from './grants.ts';
 import type { HsmClusters } from './hsm-clusters.ts';
 import type { ImportKeys } from './import-keys.ts';
-import type { KeyRecord } from './key.ts';
 import type { KeyQuota } from './key-quota.ts';
-import type { AnyKeyStore } from './key-store.ts';
 import type { XksProxies } from './key-stores/external/proxies.ts';
 import type { KeyStores } from './key-stores.ts';
 import type { Keys } from './keys.ts';
@@ -24,8 +22,6 @@ import type { RequestQuotas } from './request-quotas.ts';
 import type { Timers } from './timers.ts';
 
 export type KmsCall = Call<RowsChange>;
-/** A key's row, with the current record of its custom key store if it has one. */
-export type StoredKey = Stored<KeyRecord> & { readonly store?: AnyKeyStore };
 
 /** Users and roles in key policies: stored by unique id, shown by ARN (platform/auth/directory/principal-ids.ts). */
 export interface Principals {

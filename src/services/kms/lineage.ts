@@ -10,14 +10,13 @@
  * HSM's export (see export-receipts.ts).
  */
 
-import type { AccountId } from '../../core/ids.ts';
-import { accountRegionPrefix } from '../../core/ids.ts';
+import { type AccountId, accountRegionPrefix } from '../../core/ids.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { defineTable, joinChanges } from '../../platform/database/table.ts';
 import type { ErasureReceipt } from './backend.ts';
 import type { KeyRecord } from './key.ts';
-import type { StoredKey } from './kms.ts';
+import type { StoredKey } from './keys.ts';
 
 /**
  * A place that holds the material, and the key that protects it there (`clear` for none). `outside` stands for the

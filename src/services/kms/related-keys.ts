@@ -9,7 +9,8 @@ import type { RowsChange } from '../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../platform/database/table.ts';
 import { replaceKey } from './change.ts';
 import type { KeyFacts, KeyRecord, Material, RelatedRegions } from './key.ts';
-import type { Kms, StoredKey } from './kms.ts';
+import type { StoredKey } from './keys.ts';
+import type { Kms } from './kms.ts';
 
 type Placed = Pick<KeyFacts, 'region' | 'regions'>;
 

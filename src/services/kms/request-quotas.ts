@@ -6,9 +6,9 @@
 import { supportedSpec } from '../../core/key-specs.ts';
 import { LruCache, MIB, smallValue } from '../../core/lru-cache.ts';
 import { TokenBucket } from '../../core/token-bucket.ts';
+import type { ServiceCall } from '../../platform/service/operation.ts';
 import { throttled } from './errors.ts';
 import type { KeyRecord } from './key.ts';
-import type { KmsCall } from './kms.ts';
 
 interface Quota {
   readonly name: string;
@@ -21,14 +21,14 @@ export class RequestQuotas {
   /** An evicted count starts again with its full quota. */
   readonly #allowances = new LruCache<TokenBucket>({ bytes: 12 * MIB, sizeOf: smallValue });
   /** A call that is retried after a conflict counts only once. */
-  readonly #counted = new WeakSet<KmsCall>();
+  readonly #counted = new WeakSet<ServiceCall>();
 
   constructor(isOn: () => boolean) {
     this.#isOn = isOn;
   }
 
   /** Counts a request, or throws ThrottlingException. `key` is the request's key, and `spec` its KeyPairSpec. */
-  count(call: KmsCall, key: KeyRecord | undefined, spec: unknown): void {
+  count(call: ServiceCall, key: KeyRecord | undefined, spec: unknown): void {
     if (!this.#isOn() || this.#counted.has(call)) return;
     this.#counted.add(call);
     const { account, region, time } = call;
@@ -126,7 +126,7 @@ const others: Readonly<Record<string, number>> = {
 };
 
 function quotasOf(
-  { operation, region }: Pick<KmsCall, 'operation' | 'region'>,
+  { operation, region }: Pick<ServiceCall, 'operation' | 'region'>,
   key: KeyRecord | undefined,
   spec: unknown,
 ): readonly Quota[] {

@@ -10,7 +10,7 @@ import { s3RootTable } from './envelope/s3-root.ts';
 import { notImplemented } from './errors.ts';
 import { accountBlockTable } from './model/buckets/public-access.ts';
 import { effects } from './model/effects.ts';
-import { partTable, uploadTable } from './model/multipart/uploads.ts';
+import { partTable, uploadTable } from './model/multipart/upload-rows.ts';
 import { PLACEHOLDER_REGIONS } from './model/names.ts';
 import { bucketsByAccount, bucketTable, objectTable } from './model/rows.ts';
 import { versionTable } from './model/versions/version-rows.ts';
@@ -81,18 +81,13 @@ export { claimTable, contentProviderTable } from './content/bucket/ownership.ts'
 export { AlteredObject, MissingObject } from './envelope/object-errors.ts';
 export { s3RootTable } from './envelope/s3-root.ts';
 export { isBlocked, policyReach } from './model/buckets/public-access.ts';
-export {
-  type EarlierKey,
-  earlierKeysOf,
-  materialOf,
-  UNKNOWN_MATERIAL,
-  worstOf,
-} from './model/earlier-keys.ts';
-export { partTable, uploadTable } from './model/multipart/uploads.ts';
+export { earlierKeysOf, materialOf, UNKNOWN_MATERIAL, worstOf } from './model/earlier-keys.ts';
+export { partTable, uploadTable } from './model/multipart/upload-rows.ts';
 export { bucketArn, isBucketName, isKey, objectArn } from './model/names.ts';
 export {
   bucketsByAccount,
   bucketTable,
+  type EarlierKey,
   getBucket,
   getObject,
   type ObjectRow,

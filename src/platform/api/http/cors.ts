@@ -4,16 +4,6 @@ import type { HttpHead } from '../../../core/http-head.ts';
 import { commonFaults, toServiceError } from '../errors.ts';
 import type { Protocol, Reply } from '../protocol.ts';
 
-export interface CorsHandler {
-  /**
-   * Answers a preflight request, or returns undefined if it belongs to another protocol. Rejects with ServiceError if
-   * the cross-origin request is not allowed. It MUST await `catchUp` before it reads rows.
-   */
-  preflight(head: HttpHead, catchUp: () => Promise<void> | undefined): Promise<Reply> | undefined;
-  /** Resolves with the CORS response headers, as alternating names and values. */
-  headers(head: HttpHead): Promise<readonly string[]>;
-}
-
 /** Answers a preflight, or returns undefined if no protocol handles it. Preflights are unsigned and not journalled. */
 export function answerPreflight(
   protocols: readonly Protocol[],

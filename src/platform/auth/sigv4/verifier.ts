@@ -5,13 +5,11 @@
 
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import type { Caller, Signature } from '../../../core/call.ts';
-import { type Clock, DAY_MS } from '../../../core/clock.ts';
+import { DAY_MS } from '../../../core/clock.ts';
 import { accessDenied, ServiceError } from '../../../core/errors.ts';
 import type { HttpHead } from '../../../core/http-head.ts';
 import type { Region } from '../../../core/ids.ts';
 import { LruCache, MIB } from '../../../core/lru-cache.ts';
-import type { Engine } from '../../../engine/protocol/messages.ts';
-import type { Rows } from '../../database/rows-contract.ts';
 import type {
   Authenticated,
   Authenticator,
@@ -20,7 +18,7 @@ import type {
   SignedV2,
 } from '../authenticator.ts';
 import type { ConsoleSessions } from '../console-sessions.ts';
-import { decodeSession, isSessionLive, type SessionKeys } from '../session.ts';
+import { decodeSession, isSessionLive } from '../session.ts';
 import {
   expired,
   invalidSignature,
@@ -29,6 +27,7 @@ import {
   notSigned,
   unrecognized,
 } from '../signature-errors.ts';
+import type { SignatureParts } from '../signer.ts';
 import { verifyV2 } from '../sigv2.ts';
 import {
   type Credential,
@@ -47,12 +46,7 @@ import { EMPTY_HEAD, parseSignedForm } from './signed-form.ts';
 import { type CredentialKind, type SigningKey, SigningKeys } from './signing-keys.ts';
 import { checkSkew, type SignatureTime, signatureTime } from './time.ts';
 
-export interface SigV4Parts {
-  readonly rows: Rows;
-  readonly engine: Engine;
-  readonly clock: Clock;
-  /** Called for every request of a session, so that a revocation also ends cached sessions. */
-  readonly sessionKeys: () => SessionKeys;
+export interface SigV4Parts extends SignatureParts {
   /** Regions that are served; all when absent. */
   readonly regions?: ReadonlySet<string>;
   /** The accepted host names, without port. If absent, any name is accepted. */

@@ -4,15 +4,14 @@ import type { Caller } from '../../../core/call.ts';
 import { ServiceError } from '../../../core/errors.ts';
 import { type AccountId, type Region, rootArn } from '../../../core/ids.ts';
 import type { Pipeline } from '../../api/pipeline.ts';
-import type { Fields } from '../../api/services.ts';
-import type { ServiceHost } from '../host.ts';
+import type { BoundOperation, Fields } from '../../api/services.ts';
 
 /** The address and user agent that the journal shows for an init file. */
 const AGENT = { sourceIp: '127.0.0.1', userAgent: 'lockholm-init' };
 
 export interface InitCallsParts {
   readonly pipeline: Pick<Pipeline, 'invoke'>;
-  readonly host: Pick<ServiceHost, 'operation'>;
+  readonly host: { operation(service: string, name: string): BoundOperation };
 }
 
 /** Calls operations as the root of one account, in one Region. */

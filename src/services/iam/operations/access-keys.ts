@@ -3,12 +3,12 @@
 import type { GetAccessKeyLastUsedRequest } from '../../../core/shapes/iam.ts';
 import {
   type AccessKey,
-  accessKeyDeletion,
   accessKeyTable,
   newRootAccessKey,
   newUserAccessKey,
 } from '../../../platform/auth/access-keys.ts';
 import { accountTable } from '../../../platform/auth/accounts.ts';
+import { accessKeyDeletion } from '../../../platform/auth/directory/access-key-deletion.ts';
 import { entityArn, type StoredEntity } from '../../../platform/auth/directory/entity.ts';
 import { alreadyExists, limitExceeded, noSuchEntity } from '../../../platform/auth/directory/errors.ts';
 import type { RowsChange, Stored } from '../../../platform/database/rows-contract.ts';

@@ -5,7 +5,8 @@ import { errorOrigin } from '../../../wire/process-log.ts';
 import { notFound } from '../errors.ts';
 import { onKey } from '../handler.ts';
 import { arnOf, currentMaterialIfAny, type KeyRecord } from '../key.ts';
-import type { Kms, StoredKey } from '../kms.ts';
+import type { StoredKey } from '../keys.ts';
+import type { Kms } from '../kms.ts';
 import { removeMaterial } from '../remove-material.ts';
 
 /** The delay of the timer that erases the material if the process dies right after deleting it. */

@@ -1,8 +1,7 @@
 import type { KeyMaterialState, RotationsListEntry } from '../../../core/shapes/kms.ts';
 import { onKey } from '../handler.ts';
-import type { KeyRecord, Material } from '../key.ts';
-import { arnOf } from '../key.ts';
-import type { StoredKey } from '../kms.ts';
+import { arnOf, type KeyRecord, type Material } from '../key.ts';
+import type { StoredKey } from '../keys.ts';
 import { relatedKeys } from '../related-keys.ts';
 import { pageOf } from '../responses/paging.ts';
 import { isInAllRegions, isUsableMaterial } from '../rules/imported-material.ts';

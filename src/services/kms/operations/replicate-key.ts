@@ -3,7 +3,7 @@ import type { KeyMetadata } from '../../../core/shapes/kms.ts';
 import { alreadyExists, unsupported } from '../errors.ts';
 import { custom } from '../handler.ts';
 import { arnOf, type KeyRecord } from '../key.ts';
-import type { StoredKey } from '../kms.ts';
+import type { StoredKey } from '../keys.ts';
 import { isReplica, regionsOf } from '../related-keys.ts';
 import { putReplica, replicaOf } from '../replica.ts';
 import { keyMetadata } from '../responses/key-metadata.ts';

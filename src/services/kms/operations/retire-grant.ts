@@ -5,8 +5,8 @@ import { validationError } from '../errors.ts';
 import type { GrantRecord } from '../grants.ts';
 import { custom } from '../handler.ts';
 import { arnOf } from '../key.ts';
-import { UNNAMED_KEY } from '../keys.ts';
-import type { KmsCall, StoredKey } from '../kms.ts';
+import { type StoredKey, UNNAMED_KEY } from '../keys.ts';
+import type { KmsCall } from '../kms.ts';
 import { parseGrantName, parseGrantToken } from '../rules/grants.ts';
 import { throwDryRunSucceeded } from '../rules/key-use.ts';
 

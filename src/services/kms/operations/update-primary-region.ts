@@ -3,7 +3,7 @@ import { joinChanges } from '../../../platform/database/table.ts';
 import { invalidState, validationError } from '../errors.ts';
 import { custom } from '../handler.ts';
 import { arnOf, type KeyRecord } from '../key.ts';
-import type { StoredKey } from '../kms.ts';
+import type { StoredKey } from '../keys.ts';
 import { isReplica, regionsOf, replaceWithRelatedKeys, withPrimary } from '../related-keys.ts';
 import { type FoundKey, findKey, keyTarget, requireFound } from '../rules/find-key.ts';
 import { requireKey } from '../rules/key-rule.ts';

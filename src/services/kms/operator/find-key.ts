@@ -5,7 +5,8 @@ import { accountRegionPrefix, aliasArn } from '../../../core/ids.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { aliasTable } from '../aliases.ts';
 import { arnOf, type KeyRecord, keyRowId, keyTable } from '../key.ts';
-import type { Kms, StoredKey } from '../kms.ts';
+import type { StoredKey } from '../keys.ts';
+import type { Kms } from '../kms.ts';
 
 /**
  * Finds a key by id, ARN, alias or alias ARN. All accounts are searched, because the operator belongs to none. Rejects

@@ -2,9 +2,9 @@
 import { type AliasName, aliasArn, parseAliasName } from '../../../core/ids.ts';
 import type { StoredAlias } from '../aliases.ts';
 import { aliasNotFound, limitExceeded, reservedAlias, validationError } from '../errors.ts';
-import type { KeyTarget } from '../handler.ts';
 import { arnOf, type KeyRecord } from '../key.ts';
 import type { Kms, KmsCall } from '../kms.ts';
+import type { KeyTarget } from './condition-values.ts';
 
 const MAX_ALIASES_PER_KEY = 50;
 /** The alias whose key was authorised. A second read could find the alias on a key that the caller may not affect. */

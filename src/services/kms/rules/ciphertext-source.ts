@@ -12,10 +12,10 @@ import {
 } from '../../../engine/protocol/ciphertext.ts';
 import type { MaterialHandle } from '../backend.ts';
 import { incorrectKey, invalidCiphertext, keyDoesNotExist, validationError } from '../errors.ts';
-import type { KeyTarget } from '../handler.ts';
 import { arnOf, type KeyRecord } from '../key.ts';
-import { parseKeyName } from '../keys.ts';
-import type { Kms, KmsCall, StoredKey } from '../kms.ts';
+import { parseKeyName, type StoredKey } from '../keys.ts';
+import type { Kms, KmsCall } from '../kms.ts';
+import type { KeyTarget } from './condition-values.ts';
 import { isOutOfReach, keyNotFound } from './find-key.ts';
 import { requireKey } from './key-rule.ts';
 

@@ -11,7 +11,6 @@ import type { GrantConstraints, RecipientInfo } from '../../../core/shapes/kms.t
 import { type FixedKeys, OPEN } from '../../../platform/auth/policy/bounds.ts';
 import { tagCondition, tagKeys, tagValues } from '../../../platform/auth/tag-conditions.ts';
 import { isMeasurement } from '../attestation/recipients.ts';
-import type { KmsRow } from '../handler.ts';
 import { arnOf, type KeyFacts, type KeyRecord, type Tag } from '../key.ts';
 import type { Kms } from '../kms.ts';
 import { isReplica } from '../related-keys.ts';
@@ -19,6 +18,46 @@ import { WINDOW_DAYS } from './deletion.ts';
 import { DEFAULT_ROTATION_DAYS } from './rotation.ts';
 
 type Input = Readonly<Record<string, Json>>;
+
+/**
+ * The condition keys whose values come from the request (KMS developer guide, "Condition keys"). Those that describe
+ * the KMS key apply to all operations.
+ */
+export type ConditionKey = `kms:${
+  | 'BypassPolicyLockoutSafetyCheck'
+  | 'DataKeyPairSpec'
+  | 'EncapsulationAlgorithm'
+  | 'EncryptionAlgorithm'
+  | 'EncryptionContext'
+  | 'ExpirationModel'
+  | 'GranteePrincipal'
+  | 'GranteeServicePrincipal'
+  | 'GrantOperations'
+  | 'KeyAgreementAlgorithm'
+  | 'MacAlgorithm'
+  | 'MessageType'
+  | 'PrimaryRegion'
+  | 'ReplicaRegion'
+  | 'RetiringPrincipal'
+  | 'RetiringServicePrincipal'
+  | 'RotationPeriodInDays'
+  | 'ScheduleKeyDeletionPendingWindowInDays'
+  | 'SigningAlgorithm'
+  | 'ValidTo'
+  | 'WrappingAlgorithm'
+  | 'WrappingKeySpec'}`;
+
+/** Maps condition keys to the input members that hold their values. */
+export type ConditionMembers<Member extends string = string> = Readonly<
+  Partial<Record<ConditionKey, Member>>
+>;
+
+/** A target of authorisation, with the sources of its condition key values. */
+export interface KeyTarget extends Target {
+  readonly subject?: Subject;
+  /** Overrides the row's `conditions` for this target. */
+  readonly members?: ConditionMembers;
+}
 
 const CONTEXT = 'kms:encryptioncontext:';
 const MAKES_DATA_KEY = /^GenerateDataKey/;
@@ -82,7 +121,7 @@ export interface Subject {
 
 /** Returns the look-up function for lower-case condition keys. The subject is empty for operations without a key. */
 export function conditionValues(
-  conditions: KmsRow['conditions'] = {},
+  conditions: ConditionMembers = {},
   input: Input,
   { key, newKey, alias, staysUnderKey, constraints: ofGrant }: Subject,
   call: Pick<Call, 'account' | 'operation' | 'time'>,

@@ -4,12 +4,11 @@ import type { ServiceError } from '../../../core/errors.ts';
 import type { AccountId } from '../../../core/ids.ts';
 import type { MaybePromise } from '../../../core/maybe-promise.ts';
 import { aliasNotFound, keyDoesNotExist } from '../errors.ts';
-import type { KeyTarget } from '../handler.ts';
 import { arnOf } from '../key.ts';
-import { type KeyForms, type KeyName, parseKeyName, UNNAMED_KEY } from '../keys.ts';
-import type { Kms, KmsCall, StoredKey } from '../kms.ts';
+import { type KeyForms, type KeyName, parseKeyName, type StoredKey, UNNAMED_KEY } from '../keys.ts';
+import type { Kms, KmsCall } from '../kms.ts';
 import { managedKey } from '../managed-key.ts';
-import type { Subject } from './condition-values.ts';
+import type { KeyTarget, Subject } from './condition-values.ts';
 import { managedServiceOf } from './managed-services.ts';
 
 export interface FoundKey {

@@ -9,9 +9,9 @@ import type { Json } from '../../../core/json.ts';
 import type { MaybePromise } from '../../../core/maybe-promise.ts';
 import type { GrantConstraints, GrantOperation } from '../../../core/shapes/kms.ts';
 import type { GrantRecord } from '../grants.ts';
-import type { KmsRow } from '../handler.ts';
 import type { KeyRecord } from '../key.ts';
 import type { Kms } from '../kms.ts';
+import type { ConditionMembers } from './condition-values.ts';
 
 type Input = Readonly<Record<string, Json>>;
 
@@ -33,7 +33,7 @@ interface Use {
 export function grantCheckFor(
   action: string,
   key: KeyRecord | undefined,
-  conditions: KmsRow['conditions'],
+  conditions: ConditionMembers | undefined,
   input: Input,
   kms: Kms,
 ): Pick<Target, 'matchGrant'> {

@@ -6,7 +6,7 @@ import type { ServiceError } from '../../../core/errors.ts';
 import { disabled, invalidState, keyUnavailable } from '../errors.ts';
 import { arnOf, isToBeDeleted, type KeyState, storeIdOf } from '../key.ts';
 import { isConnected } from '../key-store.ts';
-import type { StoredKey } from '../kms.ts';
+import type { StoredKey } from '../keys.ts';
 import { importedState } from './imported-material.ts';
 
 type Refusal = (arn: string) => ServiceError;

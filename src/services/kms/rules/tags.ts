@@ -5,8 +5,8 @@
 import { type AccountRegion, type KeyId, keyArn } from '../../../core/ids.ts';
 import { isReservedTagKey, tagMerger, tagValidator } from '../../../core/tags.ts';
 import { tagError } from '../errors.ts';
-import type { KeyTarget } from '../handler.ts';
 import type { Tag } from '../key.ts';
+import type { KeyTarget } from './condition-values.ts';
 
 const reserved = () => tagError('Tags beginning with aws: are reserved');
 const tooMany = () => tagError('Too many tags');

@@ -2,6 +2,7 @@
  * Keys that clients send with each request: SSE-C (S3 user guide, "Using server-side encryption with customer-provided
  * keys").
  */
+
 import { hash } from 'node:crypto';
 import type { HttpHead } from '../../../core/http-head.ts';
 import type { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
@@ -11,26 +12,13 @@ import { openByCustomer, type Wrap } from '../envelope/object-keys.ts';
 import { accessDenied, invalidArgument, invalidEncryptionAlgorithm, invalidRequest } from '../errors.ts';
 import { objectArn } from './names.ts';
 import type { StoredBucket } from './rows.ts';
-import type { S3Call, SupportedHeaders } from './s3.ts';
+import type { CustomerKey, CustomerKeys, S3Call, SupportedHeaders } from './s3.ts';
 
 const SSE = 'x-amz-server-side-encryption';
 const CUSTOMER = `${SSE}-customer-`;
 const SOURCE = 'x-amz-copy-source-server-side-encryption-customer-';
 const SECURE =
   'Requests specifying Server Side Encryption with Customer provided keys must be made over a secure connection.';
-
-export interface CustomerKey {
-  readonly bytes: Buffer;
-  /** Base64. */
-  readonly md5: string;
-}
-
-/** The keys of one request. */
-export interface CustomerKeys {
-  readonly customerKey?: CustomerKey;
-  /** The key of the object that is copied. */
-  readonly sourceCustomerKey?: CustomerKey;
-}
 
 const supported = (prefix: string): SupportedHeaders => ({
   [`${prefix}algorithm`]: 'any',

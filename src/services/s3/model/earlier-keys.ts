@@ -5,20 +5,7 @@
 
 import type { CallRecord } from '../../../core/call.ts';
 import type { Wrap } from '../envelope/object-keys.ts';
-import type { ObjectRow, StoredBucket } from './rows.ts';
-
-export interface EarlierKey {
-  /** A result of `materialOf`, or `UNKNOWN_MATERIAL`. */
-  readonly material: string;
-  /** The bucket that had the content under it. Empty if the material is unknown. */
-  readonly bucket: string;
-  /** When the content was last taken from there, in milliseconds since the epoch. */
-  readonly time: number;
-  /** Whether that row may have outlived `time`, as an older version or as the source of a copy. */
-  readonly remains: boolean;
-  /** Whether the object still has the object key of that time. */
-  readonly isRewrapped: boolean;
-}
+import type { EarlierKey, ObjectRow, StoredBucket } from './rows.ts';
 
 /** Stands for a history that an earlier release did not record, or that was too long. */
 export const UNKNOWN_MATERIAL = 'unknown';

@@ -3,24 +3,7 @@
  * sent, the operation must match them or fail.
  */
 import { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
-import type { Rows } from '../../../platform/database/rows-contract.ts';
-import type { StoredBucket } from './rows.ts';
-import { VersionChange } from './versions/version-change.ts';
-import { newVersionId, orderOfId } from './versions/version-rows.ts';
-
-/** The number of versions that other calls can add to a key before a predicted id is no longer the newest. */
-const ORDER_GAP = 1000;
-
-/** Returns an id for a version that is committed later, or undefined unless versioning is enabled. */
-export async function predictVersion(
-  bucket: StoredBucket,
-  key: string,
-  rows: Rows,
-): Promise<string | undefined> {
-  if (bucket.value.versioning !== 'Enabled') return undefined;
-  const { version } = await (await VersionChange.begin(bucket, key, rows)).nextName();
-  return version && newVersionId(orderOfId(version) + ORDER_GAP);
-}
+import { orderOfId } from './versions/version-rows.ts';
 
 /** SDKs retry after this error, even in a response with status 200. */
 export const overtaken = (): RestXmlError =>

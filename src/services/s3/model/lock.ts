@@ -5,34 +5,12 @@
 
 import { parseIsoDate } from '../../../core/clock.ts';
 import type { HttpHead } from '../../../core/http-head.ts';
-import type { XmlNode } from '../../../platform/api/rest-xml/xml.ts';
-import { malformedXml } from '../../../platform/api/rest-xml/xml.ts';
+import { malformedXml, type XmlNode } from '../../../platform/api/rest-xml/xml.ts';
 import { accessDenied, invalidArgument, invalidRequest } from '../errors.ts';
 import type { BodyChecks } from './checks.ts';
 import type { S3Action } from './effects.ts';
+import type { BucketLock, LockMode, ObjectLock, Retention } from './rows.ts';
 import type { S3, S3Target, SupportedHeaders } from './s3.ts';
-
-/** `COMPLIANCE` retention cannot be ended early. `GOVERNANCE` can, by a permitted caller who requests a bypass. */
-export type LockMode = 'GOVERNANCE' | 'COMPLIANCE';
-
-export interface Retention {
-  readonly mode: LockMode;
-  /** Milliseconds since the epoch. */
-  readonly until: number;
-}
-
-/** The lock of one version. */
-export interface ObjectLock {
-  readonly retention?: Retention;
-  /** A legal hold, which has no end; false once it was lifted. */
-  readonly hold?: boolean;
-}
-
-/** The lock settings of a bucket whose objects can be locked. */
-export interface BucketLock {
-  /** The retention of new objects whose request does not specify one. */
-  readonly default?: { readonly mode: LockMode; readonly days?: number; readonly years?: number };
-}
 
 const MODE = 'x-amz-object-lock-mode';
 const UNTIL = 'x-amz-object-lock-retain-until-date';

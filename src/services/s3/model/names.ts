@@ -59,3 +59,9 @@ export const objectArn = (bucket: string, key: string): string => `${bucketArn(b
 export const CONTEXT_KEY = 'aws:s3:arn';
 
 export const S3_PRINCIPAL = 's3.amazonaws.com';
+
+/** Identifies an object version. Without `version`, it is the current one. */
+export interface ObjectName {
+  readonly key: string;
+  readonly version?: string | undefined;
+}

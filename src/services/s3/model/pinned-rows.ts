@@ -2,7 +2,7 @@ import type { ScanOptions } from '../../../platform/database/contract.ts';
 import type { Rows, RowsChange, Stored } from '../../../platform/database/rows-contract.ts';
 import type { Table } from '../../../platform/database/table.ts';
 import { noSuchBucket } from '../errors.ts';
-import { uploadTable } from './multipart/uploads.ts';
+import { uploadTable } from './multipart/upload-rows.ts';
 import { bucketTable, getBucket, type StoredBucket } from './rows.ts';
 import type { S3 } from './s3.ts';
 import { contentTables } from './versions/version-rows.ts';

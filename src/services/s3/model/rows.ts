@@ -2,20 +2,15 @@
 
 import type { AccountId, Region } from '../../../core/ids.ts';
 import type { Rows, Stored } from '../../../platform/database/rows-contract.ts';
-import type { FileRef } from '../../../platform/database/table.ts';
-import { defineIndex, defineTable, indexSource } from '../../../platform/database/table.ts';
+import { defineIndex, defineTable, type FileRef, indexSource } from '../../../platform/database/table.ts';
 import type { ObjectBinding } from '../envelope/binding.ts';
 import { TAG_SIZE } from '../envelope/gcm.ts';
 import { MANIFEST_MAX, manifestOffset } from '../envelope/layout.ts';
 import type { Wrap } from '../envelope/object-keys.ts';
 import type { PackLocation } from '../envelope/pack-location.ts';
 import { innerSize } from '../envelope/two-layers.ts';
-import type { Ownership } from './buckets/acl.ts';
 import type { CorsRule } from './buckets/cors.ts';
-import type { PublicAccessBlock } from './buckets/public-access.ts';
-import type { EarlierKey } from './earlier-keys.ts';
 import type { Lifecycle } from './lifecycle/lifecycle.ts';
-import type { BucketLock, ObjectLock } from './lock.ts';
 import type { Tags } from './tags.ts';
 
 export type BucketEncryption = (
@@ -28,6 +23,29 @@ export type BucketEncryption = (
   /** Whether objects may be written under customer-provided keys (SSE-C). */
   readonly allowsCustomerKeys?: true;
 };
+
+export const ownerships = ['BucketOwnerEnforced', 'BucketOwnerPreferred', 'ObjectWriter'] as const;
+
+/** The setting that decides who owns the objects of a bucket. All but the first enable access control lists. */
+export type Ownership = (typeof ownerships)[number];
+
+export const blockSettings = [
+  'BlockPublicAcls',
+  'IgnorePublicAcls',
+  'BlockPublicPolicy',
+  'RestrictPublicBuckets',
+] as const;
+
+export type PublicAccessBlock = Readonly<Record<(typeof blockSettings)[number], boolean>>;
+
+/** `COMPLIANCE` retention cannot be ended early. `GOVERNANCE` can, by a permitted caller who requests a bypass. */
+export type LockMode = 'GOVERNANCE' | 'COMPLIANCE';
+
+/** The lock settings of a bucket whose objects can be locked. */
+export interface BucketLock {
+  /** The retention of new objects whose request does not specify one. */
+  readonly default?: { readonly mode: LockMode; readonly days?: number; readonly years?: number };
+}
 
 export interface BucketRow {
   readonly account: AccountId;
@@ -74,6 +92,32 @@ export interface ObjectParts {
   readonly list: number;
   /** The upload id, which the wrapped object key is bound to instead of the generation. */
   readonly upload: string;
+}
+
+export interface Retention {
+  readonly mode: LockMode;
+  /** Milliseconds since the epoch. */
+  readonly until: number;
+}
+
+/** The lock of one version. */
+export interface ObjectLock {
+  readonly retention?: Retention;
+  /** A legal hold, which has no end; false once it was lifted. */
+  readonly hold?: boolean;
+}
+
+export interface EarlierKey {
+  /** A result of `materialOf`, or `UNKNOWN_MATERIAL`. */
+  readonly material: string;
+  /** The bucket that had the content under it. Empty if the material is unknown. */
+  readonly bucket: string;
+  /** When the content was last taken from there, in milliseconds since the epoch. */
+  readonly time: number;
+  /** Whether that row may have outlived `time`, as an older version or as the source of a copy. */
+  readonly remains: boolean;
+  /** Whether the object still has the object key of that time. */
+  readonly isRewrapped: boolean;
 }
 
 export interface ObjectRow {

@@ -11,15 +11,27 @@ import type { DiskReserve } from '../content/disk-reserve.ts';
 import type { ContentStore } from '../content/store.ts';
 import type { ObjectKeys } from '../envelope/object-keys.ts';
 import type { PartList } from '../envelope/part-list.ts';
-import type { CustomerKeys } from './customer-key.ts';
 import type { EarlyReply } from './early-reply.ts';
 import type { S3Action } from './effects.ts';
+import type { ObjectName } from './names.ts';
 import type { ObjectReads } from './object-reads.ts';
 import type { StoredBucket } from './rows.ts';
 import type { StorageReclaimer } from './storage/storage-reclaimer.ts';
 import type { StorageLimits } from './storage/usage.ts';
-import type { ObjectName } from './stored-object.ts';
 import type { Tags } from './tags.ts';
+
+export interface CustomerKey {
+  readonly bytes: Buffer;
+  /** Base64. */
+  readonly md5: string;
+}
+
+/** The keys of one request. */
+export interface CustomerKeys {
+  readonly customerKey?: CustomerKey;
+  /** The key of the object that is copied. */
+  readonly sourceCustomerKey?: CustomerKey;
+}
 
 export type S3Call = Call<RowsChange> & CustomerKeys;
 

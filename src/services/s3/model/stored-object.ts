@@ -16,7 +16,7 @@ import { ObjectReader } from '../envelope/reader.ts';
 import { deletedKey, deleteMarkerNotAllowed, noSuchKey, noSuchVersion } from '../errors.ts';
 import { type Opener, openCustomerKey, refuseCustomerKey } from './customer-key.ts';
 import { checkKmsSignature, contextOf } from './encryption.ts';
-import { bucketArn, CONTEXT_KEY, objectArn } from './names.ts';
+import { bucketArn, CONTEXT_KEY, type ObjectName, objectArn } from './names.ts';
 import { bindingOf, getObject, type ObjectRow, type StoredBucket, type StoredObject } from './rows.ts';
 import type { S3 } from './s3.ts';
 import type { Contents } from './storage/storage-reclaimer.ts';
@@ -49,12 +49,6 @@ export async function openHead(
   const head = bucketKey.openHead(binding, Buffer.from(row.value.head, 'base64'));
   heads.set(row.value, head);
   return { row, head };
-}
-
-/** Identifies an object version. Without `version`, it is the current one. */
-export interface ObjectName {
-  readonly key: string;
-  readonly version?: string | undefined;
 }
 
 /** Returns the row. Throws NoSuchKey, NoSuchVersion, or MethodNotAllowed if the given version is a delete marker. */

@@ -1,4 +1,5 @@
-import { dropParts, requireUpload, uploadTable } from '../model/multipart/uploads.ts';
+import { uploadTable } from '../model/multipart/upload-rows.ts';
+import { dropParts, requireUpload } from '../model/multipart/uploads.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "AbortMultipartUpload". A part that is still being uploaded is refused once it has arrived. */

@@ -5,7 +5,6 @@ import { accessDenied, invalidArgument, invalidRequest } from '../errors.ts';
 import { checksumXml } from '../model/checks.ts';
 import { conditionActions, type WriteConditions, writeConditions } from '../model/conditions.ts';
 import { customerKeyReply } from '../model/customer-key.ts';
-import { predictVersion } from '../model/early-reply.ts';
 import {
   chooseEncryption,
   contextReply,
@@ -15,11 +14,13 @@ import {
   requestedEncryption,
 } from '../model/encryption.ts';
 import { expirationReply } from '../model/lifecycle/expiry.ts';
-import { checkLockable, lockActions, lockHeaders, type ObjectLock, requestedLock } from '../model/lock.ts';
+import { checkLockable, lockActions, lockHeaders, requestedLock } from '../model/lock.ts';
+import type { ObjectLock } from '../model/rows.ts';
 import type { S3Target } from '../model/s3.ts';
 import { etagOf, writeObject } from '../model/storage/write.ts';
 import type { ObjectWithHead } from '../model/stored-object.ts';
 import { parseTagHeader, TAGGING, type Tags, tagActions } from '../model/tags.ts';
+import { predictVersion } from '../model/versions/predict-version.ts';
 import { existsBefore, putRow } from '../model/versions/put-row.ts';
 import { operation } from '../operation.ts';
 import {

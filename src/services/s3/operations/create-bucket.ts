@@ -3,13 +3,7 @@ import { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
 import { parseXml } from '../../../platform/api/rest-xml/xml.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { bucketExists, bucketIsYours, invalidArgument, invalidBucketName } from '../errors.ts';
-import {
-  DEFAULT_OWNERSHIP,
-  isOwnership,
-  OWNERSHIP,
-  type Ownership,
-  ownershipOf,
-} from '../model/buckets/acl.ts';
+import { DEFAULT_OWNERSHIP, isOwnership, OWNERSHIP, ownershipOf } from '../model/buckets/acl.ts';
 import { bucketArn, CONTEXT_KEY, isBucketName, PLACEHOLDER_REGIONS } from '../model/names.ts';
 import {
   type BucketRow,
@@ -17,6 +11,7 @@ import {
   bucketsByAccount,
   bucketTable,
   getBucket,
+  type Ownership,
 } from '../model/rows.ts';
 import type { S3Call } from '../model/s3.ts';
 import { bucketTagLimit, parseTagList, type Tags } from '../model/tags.ts';

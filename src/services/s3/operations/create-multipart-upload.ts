@@ -12,16 +12,11 @@ import {
   requestedEncryption,
 } from '../model/encryption.ts';
 import { abortReply } from '../model/lifecycle/expiry.ts';
-import { checkLockable, lockActions, lockHeaders, type ObjectLock, requestedLock } from '../model/lock.ts';
+import { checkLockable, lockActions, lockHeaders, requestedLock } from '../model/lock.ts';
 import { canCombine } from '../model/multipart/crc-combine.ts';
-import {
-  newUploadId,
-  type UploadChecksum,
-  type UploadRow,
-  uploadRowId,
-  uploadTable,
-} from '../model/multipart/uploads.ts';
-import { bindingOf, bucketTable, getObject } from '../model/rows.ts';
+import { type UploadChecksum, type UploadRow, uploadTable } from '../model/multipart/upload-rows.ts';
+import { newUploadId, uploadRowId } from '../model/multipart/uploads.ts';
+import { bindingOf, bucketTable, getObject, type ObjectLock } from '../model/rows.ts';
 import { createObjectKey } from '../model/storage/write.ts';
 import { bucketKeyOf } from '../model/stored-object.ts';
 import { TAGGING, tagActions } from '../model/tags.ts';

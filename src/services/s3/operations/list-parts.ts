@@ -3,12 +3,12 @@ import { openPartHead } from '../envelope/part-list.ts';
 import { checksumKindXml, checksumXml } from '../model/checks.ts';
 import { customerKeyHeaders } from '../model/customer-key.ts';
 import { abortReply } from '../model/lifecycle/expiry.ts';
+import { partTable } from '../model/multipart/upload-rows.ts';
 import {
   numberOf,
   openPartHeadKey,
   PARTS_MAX,
   partRowId,
-  partTable,
   requireUpload,
   uploadHead,
 } from '../model/multipart/uploads.ts';

@@ -1,8 +1,5 @@
-import {
-  changeAccountBlock,
-  type PublicAccessBlock,
-  parsePublicAccessBlock,
-} from '../model/buckets/public-access.ts';
+import { changeAccountBlock, parsePublicAccessBlock } from '../model/buckets/public-access.ts';
+import type { PublicAccessBlock } from '../model/rows.ts';
 import { operation } from '../operation.ts';
 import { accountOperation, PUBLIC_ACCESS_BLOCK } from './shared/account-operation.ts';
 

@@ -1,8 +1,9 @@
 import type { HttpHead } from '../../../core/http-head.ts';
 import { malformedXml, parseXml } from '../../../platform/api/rest-xml/xml.ts';
-import { isOwnership, type Ownership } from '../model/buckets/acl.ts';
+import { isOwnership } from '../model/buckets/acl.ts';
 import { changeBucket } from '../model/buckets/change-bucket.ts';
 import { checkDocument, checksumHeaders } from '../model/checks.ts';
+import type { Ownership } from '../model/rows.ts';
 import { operation } from '../operation.ts';
 
 interface Input {

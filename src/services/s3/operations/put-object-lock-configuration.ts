@@ -4,7 +4,8 @@ import { parseXml } from '../../../platform/api/rest-xml/xml.ts';
 import { invalidBucketState } from '../errors.ts';
 import { changeBucket } from '../model/buckets/change-bucket.ts';
 import { checkDocument, checksumHeaders } from '../model/checks.ts';
-import { type BucketLock, parseBucketLock } from '../model/lock.ts';
+import { parseBucketLock } from '../model/lock.ts';
+import type { BucketLock } from '../model/rows.ts';
 import { operation } from '../operation.ts';
 
 interface Input {

@@ -11,9 +11,9 @@ import {
   missingLockConfiguration,
   parseDate,
   parseMode,
-  type Retention,
   wantsBypass,
 } from '../model/lock.ts';
+import type { Retention } from '../model/rows.ts';
 import { changeObject } from '../model/versions/version-change.ts';
 import { versionIdOf } from '../model/versions/version-rows.ts';
 import { operation } from '../operation.ts';

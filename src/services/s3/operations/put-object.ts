@@ -11,14 +11,8 @@ import {
   requestedEncryption,
 } from '../model/encryption.ts';
 import { expirationReply } from '../model/lifecycle/expiry.ts';
-import {
-  checkLockable,
-  lockActions,
-  lockHeaders,
-  type ObjectLock,
-  requestedLock,
-  requireDigest,
-} from '../model/lock.ts';
+import { checkLockable, lockActions, lockHeaders, requestedLock, requireDigest } from '../model/lock.ts';
+import type { ObjectLock } from '../model/rows.ts';
 import { etagOf, writeObject } from '../model/storage/write.ts';
 import { TAGGING, tagActions } from '../model/tags.ts';
 import { existsBefore, putRow } from '../model/versions/put-row.ts';

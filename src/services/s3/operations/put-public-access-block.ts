@@ -1,7 +1,8 @@
 import type { HttpHead } from '../../../core/http-head.ts';
 import { changeBucket } from '../model/buckets/change-bucket.ts';
-import { type PublicAccessBlock, parsePublicAccessBlock } from '../model/buckets/public-access.ts';
+import { parsePublicAccessBlock } from '../model/buckets/public-access.ts';
 import { checkDocument, checksumHeaders } from '../model/checks.ts';
+import type { PublicAccessBlock } from '../model/rows.ts';
 import { operation } from '../operation.ts';
 
 interface Input {

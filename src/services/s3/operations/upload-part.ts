@@ -6,7 +6,8 @@ import { customerKeyHeaders } from '../model/customer-key.ts';
 import { encryptionReply } from '../model/encryption.ts';
 import { requireDigest } from '../model/lock.ts';
 import { putPart } from '../model/multipart/put-part.ts';
-import { openUpload, parsePartNumber, requireUpload, type StoredUpload } from '../model/multipart/uploads.ts';
+import type { StoredUpload } from '../model/multipart/upload-rows.ts';
+import { openUpload, parsePartNumber, requireUpload } from '../model/multipart/uploads.ts';
 import { operation } from '../operation.ts';
 
 interface Input {

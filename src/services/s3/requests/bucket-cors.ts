@@ -1,7 +1,6 @@
 /** Cross-origin resource sharing (CORS) for buckets. */
 import type { HttpHead } from '../../../core/http-head.ts';
-import type { CorsHandler } from '../../../platform/api/http/cors.ts';
-import type { Reply } from '../../../platform/api/protocol.ts';
+import type { CorsHandler, Reply } from '../../../platform/api/protocol.ts';
 import { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { badRequest } from '../errors.ts';

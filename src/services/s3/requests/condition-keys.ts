@@ -3,7 +3,7 @@
 import type { ConditionValues } from '../../../core/call.ts';
 import { DAY_MS } from '../../../core/clock.ts';
 import { tagCondition, tagKeys, tagValues } from '../../../platform/auth/tag-conditions.ts';
-import type { ObjectLock } from '../model/lock.ts';
+import type { ObjectLock } from '../model/rows.ts';
 import type { ObjectFacts } from '../model/s3.ts';
 import type { Tags } from '../model/tags.ts';
 import { COPY_SOURCE, copySource } from '../operations/shared/copy-source.ts';

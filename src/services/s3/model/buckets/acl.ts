@@ -3,20 +3,18 @@
  * Any other is refused, even if ownership controls enable ACLs (S3 user guide, "Controlling ownership of objects and
  * disabling ACLs for your bucket").
  */
+
 import type { HttpHead } from '../../../../core/http-head.ts';
 import type { AccountId } from '../../../../core/ids.ts';
 import { RestXmlError } from '../../../../platform/api/rest-xml/error.ts';
 import type { XmlElement } from '../../../../platform/api/rest-xml/xml.ts';
 import type { Rows } from '../../../../platform/database/rows-contract.ts';
 import { accessDenied, notImplemented } from '../../errors.ts';
-import type { BucketRow } from '../rows.ts';
+import { type BucketRow, type Ownership, ownerships } from '../rows.ts';
 import type { SupportedHeaders } from '../s3.ts';
 import { ACL, aclInHeaders, type RequestedAcl } from './acl-request.ts';
 import { isBlocked } from './public-access.ts';
 
-const ownerships = ['BucketOwnerEnforced', 'BucketOwnerPreferred', 'ObjectWriter'] as const;
-/** The setting that decides who owns the objects of a bucket. All but the first enable access control lists. */
-export type Ownership = (typeof ownerships)[number];
 export const OWNERSHIP = 'x-amz-object-ownership';
 export const DEFAULT_OWNERSHIP: Ownership = 'BucketOwnerEnforced';
 

@@ -12,15 +12,11 @@ import { compiledSize } from '../../../../platform/auth/policy/compiled-size.ts'
 import { type Condition, parsePolicy, type Statement } from '../../../../platform/auth/policy/document.ts';
 import type { Rows } from '../../../../platform/database/rows-contract.ts';
 import { defineTable } from '../../../../platform/database/table.ts';
-import type { BucketRow } from '../rows.ts';
+import { type BucketRow, blockSettings, type PublicAccessBlock } from '../rows.ts';
 import type { S3Call } from '../s3.ts';
 
-const names = ['BlockPublicAcls', 'IgnorePublicAcls', 'BlockPublicPolicy', 'RestrictPublicBuckets'] as const;
-
-export type PublicAccessBlock = Readonly<Record<(typeof names)[number], boolean>>;
-
 /** Builds the settings by calling `isOn` for each of them. */
-export const blockOf = (isOn: (name: (typeof names)[number]) => boolean): PublicAccessBlock => ({
+export const blockOf = (isOn: (name: (typeof blockSettings)[number]) => boolean): PublicAccessBlock => ({
   BlockPublicAcls: isOn('BlockPublicAcls'),
   IgnorePublicAcls: isOn('IgnorePublicAcls'),
   BlockPublicPolicy: isOn('BlockPublicPolicy'),
@@ -35,19 +31,19 @@ export function stricterBlock(
   block: PublicAccessBlock | undefined,
   minimum: PublicAccessBlock | undefined,
 ): PublicAccessBlock | undefined {
-  if (!names.some((name) => minimum?.[name] && !block?.[name])) return undefined;
+  if (!blockSettings.some((name) => minimum?.[name] && !block?.[name])) return undefined;
   return blockOf((name) => Boolean(block?.[name] || minimum?.[name]));
 }
 
 /** Parses the body of PutPublicAccessBlock. Omitted settings are off. */
 export function parsePublicAccessBlock(body: Buffer): PublicAccessBlock {
-  const given = parseXml(body, 'PublicAccessBlockConfiguration').only(...names);
+  const given = parseXml(body, 'PublicAccessBlockConfiguration').only(...blockSettings);
   return blockOf((name) => given.one(name)?.token.toLowerCase() === 'true');
 }
 
 /** Returns the body of a GetPublicAccessBlock response. */
 export const publicAccessBlockXml = (block: PublicAccessBlock): XmlElement =>
-  Object.fromEntries(names.map((name) => [name, String(block[name])]));
+  Object.fromEntries(blockSettings.map((name) => [name, String(block[name])]));
 
 /** Returns the bucket's settings, or undefined if they were deleted. */
 export const blockOfBucket = ({ publicAccessBlock }: BucketRow): PublicAccessBlock | undefined =>

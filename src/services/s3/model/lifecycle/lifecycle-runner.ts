@@ -11,7 +11,8 @@ import { scanAll } from '../../../../platform/database/scan-all.ts';
 import { joinChanges, type Table } from '../../../../platform/database/table.ts';
 import type { BackupView } from '../../../../platform/service/platform.ts';
 import { isLocked } from '../lock.ts';
-import { dropParts, parseUploadName, uploadTable } from '../multipart/uploads.ts';
+import { uploadTable } from '../multipart/upload-rows.ts';
+import { dropParts, parseUploadName } from '../multipart/uploads.ts';
 import {
   bucketTable,
   getBucket,

@@ -10,7 +10,8 @@ import { scanAll } from '../../../../platform/database/scan-all.ts';
 import type { BackupView } from '../../../../platform/service/platform.ts';
 import { getBucket, type StoredBucket } from '../rows.ts';
 import type { S3 } from '../s3.ts';
-import { type DropParts, dropParts, type StoredUpload, uploadTable } from './uploads.ts';
+import { type StoredUpload, uploadTable } from './upload-rows.ts';
+import { type DropParts, dropParts } from './uploads.ts';
 
 export interface AbandonedParts extends Pick<S3, 'rows' | 'reclaimer'>, Pick<DropParts, 'content'> {
   readonly clock: Clock;

@@ -17,15 +17,13 @@ import { type Body, type WrittenContent, writeSealed } from '../storage/write.ts
 import { bucketKeyOf } from '../stored-object.ts';
 import { combineCrcs } from './crc-combine.ts';
 import {
-  idOf,
-  numberOf,
-  partRowId,
   partTable,
   type StoredPart,
   type StoredUpload,
   type UploadChecksum,
   uploadTable,
-} from './uploads.ts';
+} from './upload-rows.ts';
+import { idOf, numberOf, partRowId } from './uploads.ts';
 
 /** A part as listed in a CompleteMultipartUpload request. */
 export interface NamedPart {

@@ -11,17 +11,8 @@ import { type BodyChecks, digestsFor } from '../checks.ts';
 import { bindingOf, type CopiedFrom } from '../rows.ts';
 import type { S3, S3Call, S3Target } from '../s3.ts';
 import { type Body, etagOf, reserveSpace, writeSealed } from '../storage/write.ts';
-import {
-  hasOwnHeadKey,
-  keptAlgorithm,
-  ownHeadKey,
-  type PartRow,
-  partRowId,
-  partTable,
-  requireUpload,
-  type StoredUpload,
-  uploadTable,
-} from './uploads.ts';
+import { type PartRow, partTable, type StoredUpload, uploadTable } from './upload-rows.ts';
+import { hasOwnHeadKey, keptAlgorithm, ownHeadKey, partRowId, requireUpload } from './uploads.ts';
 
 export interface PartToPut {
   readonly copied?: CopiedFrom;

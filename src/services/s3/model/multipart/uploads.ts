@@ -2,75 +2,19 @@
 
 import { takeRandom } from '../../../../core/random-pool.ts';
 import { retryConflicts } from '../../../../platform/database/conflict.ts';
-import type { Rows, Stored } from '../../../../platform/database/rows-contract.ts';
-import { defineTable, joinChanges } from '../../../../platform/database/table.ts';
+import type { Rows } from '../../../../platform/database/rows-contract.ts';
+import { joinChanges } from '../../../../platform/database/table.ts';
 import { type Algorithm, DEFAULT_ALGORITHM } from '../../content/digests.ts';
 import type { ContentStore } from '../../content/store.ts';
 import type { ObjectHead } from '../../envelope/bucket-key.ts';
 import type { ObjectKey } from '../../envelope/object-key.ts';
-import type { Wrap } from '../../envelope/object-keys.ts';
 import { invalidArgument, noSuchUpload } from '../../errors.ts';
 import { checkCustomerKeysAllowed } from '../customer-key.ts';
-import type { ObjectLock } from '../lock.ts';
-import { bindingOf, type CopiedFrom, contentFile, type StoredBucket } from '../rows.ts';
+import { bindingOf, type StoredBucket } from '../rows.ts';
 import type { S3, S3Call, S3Target } from '../s3.ts';
 import type { StorageLimits } from '../storage/usage.ts';
 import { bucketKeyOf, openKey } from '../stored-object.ts';
-
-export interface UploadChecksum {
-  readonly algorithm: Algorithm;
-  readonly type: 'COMPOSITE' | 'FULL_OBJECT';
-}
-
-export interface UploadRow {
-  /** Milliseconds since the epoch. */
-  readonly created: number;
-  /** Set if an object with this key existed when the upload began. */
-  readonly existed?: true;
-  /** The ARN of the caller that began the upload, or the account of a root. Absent if anonymous, and in rows of 0.2. */
-  readonly initiator?: string;
-  readonly wrap: Wrap;
-  readonly head: string;
-  /** The checksum algorithm and type for the parts and the object, if the client specified them. */
-  readonly checksum?: UploadChecksum;
-  /** The lock of the object. */
-  readonly lock?: ObjectLock;
-}
-
-/** Multipart uploads in progress: `<bucket>/<key>`, U+0001, `<upload id>`. */
-export const uploadTable = defineTable<UploadRow>({
-  name: 'upload',
-  sinceSchema: 5,
-  secret: 'data-key',
-  backup: 'async',
-  isDeciding: false,
-  onReset: 'clear',
-  token: 'none',
-  files: 'none',
-});
-export type StoredUpload = Stored<UploadRow>;
-
-export interface PartRow extends CopiedFrom {
-  readonly generation: string;
-  /** See `ObjectRow.gmac`. */
-  readonly gmac?: string;
-  readonly size: number;
-  readonly modified: number;
-  readonly head: string;
-}
-
-/** Their parts: `<row of the upload>/<part number>`. */
-export const partTable = defineTable<PartRow>({
-  name: 'upload-part',
-  sinceSchema: 5,
-  secret: 'none',
-  backup: 'async',
-  isDeciding: false,
-  onReset: 'clear',
-  token: 'none',
-  files: { of: (row) => [contentFile(row)] },
-});
-export type StoredPart = Stored<PartRow>;
+import { partTable, type StoredPart, type StoredUpload, uploadTable } from './upload-rows.ts';
 
 /** Sorts before every character that is usual in keys, so that uploads are in the order of their keys. */
 const SEPARATOR = '\u0001';

@@ -13,7 +13,8 @@ import {
   readMarker,
 } from '../../content/bucket/marker.ts';
 import { getClaim, type Ownership } from '../../content/bucket/ownership.ts';
-import { dropParts, partTable } from '../multipart/uploads.ts';
+import { partTable } from '../multipart/upload-rows.ts';
+import { dropParts } from '../multipart/uploads.ts';
 import { contentTables } from '../versions/version-rows.ts';
 import { endedUploads, KEEP_CONTENT } from './sweep.ts';
 

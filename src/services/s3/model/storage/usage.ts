@@ -6,7 +6,7 @@ import type { Rows } from '../../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../../platform/database/scan-all.ts';
 import type { Reservation } from '../../content/disk-reserve.ts';
 import { quotaExceeded } from '../../errors.ts';
-import { partTable, type StoredPart } from '../multipart/uploads.ts';
+import { partTable, type StoredPart } from '../multipart/upload-rows.ts';
 import { bucketsByAccount, objectTable } from '../rows.ts';
 import { type StoredVersion, versionTable } from '../versions/version-rows.ts';
 

@@ -1,8 +1,9 @@
 import { takeRandom } from '../../../../core/random-pool.ts';
 import type { ObjectHead } from '../../envelope/bucket-key.ts';
+import type { ObjectName } from '../names.ts';
 import { bindingOf, type ObjectRow, type StoredBucket, type StoredObject } from '../rows.ts';
 import type { S3, S3Call } from '../s3.ts';
-import { bucketKeyOf, type ObjectName, openHead } from '../stored-object.ts';
+import { bucketKeyOf, openHead } from '../stored-object.ts';
 import { changeObject } from './version-change.ts';
 
 const ID_SIZE = 16;

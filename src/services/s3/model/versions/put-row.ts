@@ -9,15 +9,16 @@ import type { Checksum, ChecksumKind } from '../../envelope/manifest.ts';
 import { conditionalConflict, noSuchBucket, noSuchKey } from '../../errors.ts';
 import { checkWrite, type WriteConditions } from '../conditions.ts';
 import { keysAfterWrite, recordMaterial } from '../earlier-keys.ts';
-import { lockFacts, newLock, type ObjectLock } from '../lock.ts';
+import { lockFacts, newLock } from '../lock.ts';
 import type { Joined } from '../multipart/join-parts.ts';
-import { partTable, uploadTable } from '../multipart/uploads.ts';
+import { partTable, uploadTable } from '../multipart/upload-rows.ts';
 import {
   attributesOf,
   bindingOf,
   type CopiedFrom,
   getBucket,
   getObject,
+  type ObjectLock,
   type ObjectRow,
   type StoredBucket,
   type StoredObject,

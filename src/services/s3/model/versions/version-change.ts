@@ -3,6 +3,7 @@
 import type { Rows, RowsChange } from '../../../../platform/database/rows-contract.ts';
 import { joinChanges, type Table } from '../../../../platform/database/table.ts';
 import { isLocked, lockedObject } from '../lock.ts';
+import type { ObjectName } from '../names.ts';
 import {
   bucketTable,
   getObject,
@@ -14,7 +15,7 @@ import {
 } from '../rows.ts';
 import type { S3, S3Call } from '../s3.ts';
 import type { NamedContent } from '../storage/content-rows.ts';
-import { contentsOf, type ObjectName, requireObject } from '../stored-object.ts';
+import { contentsOf, requireObject } from '../stored-object.ts';
 import { newestVersion } from './find-version.ts';
 import {
   isMarker,

@@ -1,10 +1,11 @@
 /** Headers that are stored with an object and returned when it is read (S3 user guide, "Object metadata"). */
+
 import type { HttpHead } from '../../../../core/http-head.ts';
 import type { ObjectHead } from '../../envelope/bucket-key.ts';
 import { invalidArgument, metadataTooLarge } from '../../errors.ts';
 import { parseTagHeader, TAGGING } from '../../model/tags.ts';
 import { decodeWords, encodeWords } from './encoded-words.ts';
-import type { S3Request } from './request.ts';
+import { isHeaderValue, type S3Request } from './request.ts';
 
 /** The names are capitalised as in responses. */
 const kept = [
@@ -91,9 +92,6 @@ export const metadataReply = ({ metadata }: KeptHeaders): readonly string[] =>
 
 const overrides = kept.map((name) => [name, `response-${name.toLowerCase()}`] as const);
 export const overrideParameters = overrides.map(([, parameter]) => parameter);
-
-/** Whether a value from the query can be a header value. */
-export const isHeaderValue = (value: string): boolean => /^[\t\x20-\x7e\x80-\xff]*$/.test(value);
 
 /** Returns the stored headers, overridden by any `response-...` parameters. Throws InvalidArgument. */
 export function contentReply(

@@ -3,7 +3,6 @@ import { HttpHead } from '../../../../core/http-head.ts';
 import type { Payload } from '../../../../platform/api/rest-xml/payload.ts';
 import { invalidArgument } from '../../errors.ts';
 import { decodeKey } from '../../model/names.ts';
-import { isHeaderValue } from './headers.ts';
 
 export interface RequestTarget {
   /** Set for S3 Control requests. */
@@ -120,3 +119,6 @@ export function countParameter(request: RequestTarget, name: string, max: number
     throw invalidArgument(`Argument ${name} must be an integer between 0 and 2147483647`, name, text);
   return Math.min(Number(text), max);
 }
+
+/** Whether a value from the query can be a header value. */
+export const isHeaderValue = (value: string): boolean => /^[\t\x20-\x7e\x80-\xff]*$/.test(value);

@@ -1,0 +1,54 @@
+/** Assembles the parts of an unlocked HSM, and closes them. */
+
+import { signWith } from './certificates.ts';
+import type { Mark } from './client/host-link.ts';
+import type { Vault } from './files/vault.ts';
+import { Device, type DeviceHooks } from './keys/device.ts';
+import { Keys } from './keys/keys.ts';
+import { Restrictions } from './keys/restrictions.ts';
+import { UseCounts } from './keys/use-counts.ts';
+import type { Hsm } from './operations/operation.ts';
+import { RollbackMark } from './rollback-mark.ts';
+import { UnlockedHsm, type UnlockedHsmParts } from './unlocked-hsm.ts';
+import { Users } from './users/users.ts';
+
+export interface OpenParts extends Pick<UnlockedHsmParts, 'ids' | 'audit' | 'peers' | 'sessions'> {
+  /** Sends a rollback mark to the host. */
+  readonly mark: (mark: Mark) => Promise<unknown>;
+  readonly device: DeviceHooks;
+}
+
+/** Creates the services that operations use, and starts signing the audit log. The vault must already be loaded. */
+export function openHsm(vault: Vault, { mark, device, ...parts }: OpenParts): Hsm {
+  const { audit, peers, sessions } = parts;
+  const rollbackMark = new RollbackMark(
+    () => ({ ...vault.store.log.end, changes: vault.sequence(vault.hsmId) }),
+    mark,
+  );
+  const flushMark = () => rollbackMark.flush();
+  const hsm = new UnlockedHsm({ ...parts, vault, uses: new UseCounts(audit), flushMark });
+  const keys = new Keys(hsm);
+  vault.changed = (kind, id) => {
+    if (kind === 'attribute') keys.attributeChanged(id);
+    if (kind === 'member') peers.closeUnapproved();
+    if (kind === 'key' && vault.get('key', id) === undefined) hsm.uses.end(id);
+    if (kind === 'device') device.changed();
+    // A session ends when its user's password changes, whichever member changed it.
+    if (kind === 'user') sessions.endOthers(id, vault.get('user', id)?.version);
+  };
+  audit.signWith((signed) => signWith(hsm.identity.key)(signed));
+  return {
+    hsm,
+    users: new Users(hsm),
+    keys,
+    restrictions: new Restrictions(hsm, keys),
+    device: new Device(hsm, device),
+  };
+}
+
+/** Writes the counts that are only in memory to the audit log, and leaves the device. */
+export function closeHsm({ hsm, users, device }: Hsm): void {
+  device.close();
+  hsm.uses.close();
+  users.close();
+}
