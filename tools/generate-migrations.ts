@@ -1,12 +1,13 @@
 /** Writes an empty migration for each new `sinceSchema` of a table, so that an older Lockholm refuses the database. */
 
-import { readdirSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { allTables } from '../src/operator/tables.ts';
+import { newestSchema } from '../src/platform/database/sqlite/migrate.ts';
 
 const folder = join(import.meta.dirname, '..', 'src/platform/database/sqlite/migrations');
 const newest = Math.max(...allTables.map(({ sinceSchema }) => sinceSchema));
-for (let schema = readdirSync(folder).length + 1; schema <= newest; schema++) {
+for (let schema = newestSchema() + 1; schema <= newest; schema++) {
   const names = allTables.filter(({ sinceSchema }) => sinceSchema === schema).map(({ name }) => name);
   if (names.length === 0) throw new Error(`the next sinceSchema is ${schema}, not ${newest}`);
   writeFileSync(

@@ -46,8 +46,6 @@ export interface BackupFacts {
   readonly domainKeys: readonly number[];
   /** The HSM clusters that it has images of, by id, and whether the seal opens any of them. */
   readonly hsmImages?: Readonly<Record<string, boolean>>;
-  /** Only in the earlier format, which copied some HSM backups. Now all local ones are copied. */
-  readonly hsmBackups?: readonly string[];
 }
 
 export interface Deletion {
@@ -61,7 +59,7 @@ export interface Deletion {
 /** Backups, by id. */
 export const backupTable = defineTable<BackupRecord>({
   name: 'backup',
-  sinceSchema: 1,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,
@@ -82,7 +80,7 @@ export function withPoint(
   point: { readonly domainKeys: readonly number[]; readonly clusters: readonly ClusterImage[] },
 ): BackupRecord {
   const hsmImages = { ...record.holds?.hsmImages };
-  for (const { clusterId, content } of point.clusters) hsmImages[clusterId] ||= content.hostOpens !== false;
+  for (const { clusterId, content } of point.clusters) hsmImages[clusterId] ||= content.hostOpens;
   const domainKeys = [...new Set([...(record.holds?.domainKeys ?? []), ...point.domainKeys])];
   return { ...record, holds: { domainKeys, hsmImages } };
 }

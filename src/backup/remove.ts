@@ -3,7 +3,6 @@
 import { lstat, rm } from 'node:fs/promises';
 import { isBucketUrl } from '../platform/bucket/settings.ts';
 import { BackupError } from './errors.ts';
-import { isLegacyBackup, readBackup } from './legacy/check.ts';
 import type { BackupRecord } from './record.ts';
 import { folderRepository } from './repository/folder.ts';
 import { readIdentity } from './repository/repository.ts';
@@ -28,9 +27,7 @@ export async function removeBackup({ id, path }: Pick<BackupRecord, 'id' | 'path
 export async function backupIdAt(path: string): Promise<string | undefined> {
   try {
     if (!(await lstat(path)).isDirectory()) return undefined;
-    return (
-      isLegacyBackup(path) ? (await readBackup(path)).manifest : await readIdentity(folderRepository(path))
-    ).id;
+    return (await readIdentity(folderRepository(path))).id;
   } catch {
     return undefined;
   }

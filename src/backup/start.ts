@@ -15,7 +15,6 @@ import { ContentBucket, contentBucketOf } from '../services/s3/index.ts';
 import { backupBucket } from '../settings/backup.ts';
 import type { VolumeClient } from '../volume-host/client.ts';
 import { BackupError } from './errors.ts';
-import { dropRemovedFolder } from './legacy/removed-folder.ts';
 import { JournalSegments } from './nodes/journal-segments.ts';
 import { PROGRESS_ROW, progressTable } from './nodes/records.ts';
 import { SharedBackup } from './nodes/shared-backup.ts';
@@ -144,19 +143,6 @@ export async function bindBackup(
     const recovering = setInterval(recover, 60_000).unref();
     return () => clearInterval(recovering);
   }
-
-  async function dropRemoved(): Promise<void> {
-    const now = clock.now();
-    const hasSnapshot = continuous?.state.hasCompleteSnapshot ?? false;
-    if ((await guard.check(now)) === undefined) await dropRemovedFolder(data, rows, now, hasSnapshot);
-  }
-  const timer = setInterval(
-    () =>
-      postgres ??
-      dropRemoved().catch((error: unknown) => log.warn('objects/removed was not deleted', { error })),
-    60_000,
-  ).unref();
-  closing.defer(() => clearInterval(timer));
 
   return {
     rows,

@@ -10,8 +10,7 @@ export const clustersText = ({ HsmClusters: clusters }: HsmStatus): readonly str
       `  ${HsmId} at ${Address}: ${Command === undefined && Problem !== undefined ? `${State}. ${Problem}` : State}`,
       ...(Command === undefined ? [] : [`    ${Command}`]),
     ]),
-    // A server of an earlier version does not send the list.
-    ...(cluster.UnerasedHsms ?? []).map(
+    ...cluster.UnerasedHsms.map(
       (id) => `  ${id}: deleted, but NOT ERASED. Its machine has the keys until it connects again.`,
     ),
     ...(cluster.Device === undefined

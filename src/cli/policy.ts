@@ -1,6 +1,5 @@
 import type { Command } from 'commander';
 import { registerDecide } from './policy/decide.ts';
-import { registerEnforce } from './policy/enforce.ts';
 import { registerExplain } from './policy/explain.ts';
 import { registerRemoveStatement } from './policy/remove-statement.ts';
 import { registerReset } from './policy/reset.ts';
@@ -9,10 +8,9 @@ import { registerWhoCan } from './policy/who-can.ts';
 export function registerPolicy(program: Command): void {
   const policy = program
     .command('policy')
-    .description('explain, enforce, reset and test policies, and list who can use a key');
+    .description('explain, reset and test policies, and list who can use a key');
   registerWhoCan(policy);
   registerExplain(policy);
-  registerEnforce(policy);
   registerRemoveStatement(policy);
   registerReset(policy);
   registerDecide(policy);

@@ -25,9 +25,9 @@ export function registerReload(program: Command): void {
   });
 }
 
-/** The server reloads its own file, so changes in another one have no effect. Older servers do not report theirs. */
-async function requireSameFile(ours: string | undefined, servers: string | undefined): Promise<void> {
-  if (ours === undefined || servers === undefined) return;
+/** The server reloads its own file, so changes in another one have no effect. */
+async function requireSameFile(ours: string | undefined, servers: string): Promise<void> {
+  if (ours === undefined) return;
   const path = await realpath(ours);
   if (servers !== '' && path === (await realpath(servers).catch(() => servers))) return;
   throw new Failure(

@@ -204,8 +204,6 @@ export interface Target {
   readonly region?: Region;
   /** Every authenticated caller is allowed, regardless of policies. */
   readonly needsNoPermission?: true;
-  /** Policies apply to a root user even if the operator has yet to enforce them (platform/auth/enforcement.ts). */
-  readonly bindsRoot?: true;
   /** The resource's own policy, where it has one. */
   readonly policy?: string;
   /** If true, identity policies apply only as far as the resource's policy delegates to them. */

@@ -29,14 +29,14 @@ export interface Declaration {
 export interface DeclaredSince extends Declaration {
   /** Milliseconds since the epoch. */
   readonly from: number;
-  /** The id of the journal entry that records the change. Absent in older rows. */
-  readonly event?: string;
+  /** The id of the journal entry that records the change. */
+  readonly event: string;
 }
 
 /** Declarations for the custody report, by time: `<time>`. */
 export const declarationTable = defineTable<DeclaredSince>({
   name: 'declaration',
-  sinceSchema: 1,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,
@@ -53,11 +53,10 @@ export function missingDeclarations(
   entries: readonly DeclarationsEntry[],
   rows: readonly DeclaredSince[],
 ): readonly DeclarationsEntry[] {
-  const known = new Set(rows.flatMap(({ event }) => event ?? []));
-  const unnamed = rows.filter(({ event }) => event === undefined).length;
+  const known = new Set(rows.map(({ event }) => event));
   const unlisted = entries.filter(({ id }) => id === undefined);
   const deleted = entries.filter(({ id }) => id !== undefined && !known.has(id));
-  return [...unlisted, ...deleted.slice(unnamed)];
+  return [...unlisted, ...deleted];
 }
 
 /** Returns the history of declarations, oldest first. */

@@ -22,7 +22,7 @@ interface HostRow extends NodeHost {
 /** The id is a hash of the other members than `since`. */
 export const nodeHostTable = defineTable<HostRow>({
   name: 'node-host',
-  sinceSchema: 8,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

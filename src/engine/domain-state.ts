@@ -39,7 +39,7 @@ export interface DomainState {
   readonly rowKey: KeyObject;
   readonly materialIdKey: KeyObject;
   readonly fingerprintKey: KeyObject;
-  /** The current session key, then the previous one if it is kept. Empty in a state that Lockholm 0.2 or older wrote. */
+  /** The current session key, then the previous one if it is kept. */
   readonly sessionKeys: readonly SessionKey[];
   /** Whether the data folder was created with `--dev`. Every later state inherits this flag. */
   readonly isDev: boolean;
@@ -49,7 +49,7 @@ export interface DomainState {
   readonly sealGeneration?: number;
   /** During a rotation of the seal, the key of the rows that have no new MAC yet. */
   readonly formerRowKey?: KeyObject;
-  /** Set once the journal records the state of every deciding row. No start trusts the rows that it finds after that. */
+  /** Set in every new state. The front refuses one without it, whose journal does not know the deciding rows. */
   readonly hasRowLog?: true;
 }
 

@@ -153,11 +153,6 @@ export class Domain {
     return seal(this.#needRoot(), { ...state, epoch: state.epoch + 1, rulesSerial });
   }
 
-  proposeRowLog(): Proposal {
-    const { state } = this;
-    return seal(this.#needRoot(), { ...state, epoch: state.epoch + 1, hasRowLog: true });
-  }
-
   #needRoot(): KeyObject {
     if (this.#root === undefined) throw new EngineError('sealed', 'the engine has no root key');
     return this.#root;

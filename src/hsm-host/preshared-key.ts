@@ -86,10 +86,6 @@ export function connectToHost(
 
 const UNKNOWN_IDENTITY = 'ERR_SSL_SSL/TLS_ALERT_HANDSHAKE_FAILURE';
 
-/** Whether `connectToHost` failed because the host does not accept the identity. */
-export const isIdentityRefused = ({ cause }: Error): boolean =>
-  (cause as NodeJS.ErrnoException | undefined)?.code === UNKNOWN_IDENTITY;
-
 const reasonsFor = ({ noun }: HostKind): Readonly<Record<string, string>> => ({
   ERR_SSL_TLSV1_ALERT_DECRYPT_ERROR: 'it has another key',
   [UNKNOWN_IDENTITY]: `another server uses its ${noun}s`,

@@ -11,7 +11,6 @@ import {
   connectToHost,
   type HostKind,
   HSM_HOST,
-  isIdentityRefused,
   peerIdentity,
   peerKey,
   readPresharedKey,
@@ -85,13 +84,10 @@ export class RemoteHost {
     }
   }
 
-  /** A host that refuses the identity is of an earlier release, or will refuse the server too. */
-  #exchange(psk: Buffer, server: string, commits: Commits): Promise<boolean> {
+  async #exchange(psk: Buffer, server: string, commits: Commits): Promise<boolean> {
     const { address, kind } = this.#options;
-    return connectToHost(address, { psk, identity: EXCHANGE_PREFIX + server }, kind).then(
-      (socket) => exchangeCommit(socket, addressText(address), commits),
-      (error: Error) => isIdentityRefused(error) || Promise.reject(error),
-    );
+    const socket = await connectToHost(address, { psk, identity: EXCHANGE_PREFIX + server }, kind);
+    return exchangeCommit(socket, addressText(address), commits);
   }
 }
 

@@ -6,16 +6,13 @@ import { declarationTable } from '../custody/declarations.ts';
 import type { FreshRows } from '../platform/audit/fresh-rows/fresh-rows.ts';
 import { repeat } from '../platform/audit/postgres/leader-work.ts';
 import { accountTable } from '../platform/auth/accounts.ts';
-import { retryConflicts } from '../platform/database/conflict.ts';
 import type { FrontRows, Rows } from '../platform/database/rows-contract.ts';
 import { settingTable } from '../platform/database/table.ts';
 import { actionTable } from '../platform/service/custodians/actions.ts';
 import { rulesTable } from '../platform/service/custodians/rules.ts';
-import type { Domain } from '../seal/domain-keys/domain.ts';
-import { stateBeforeUpdate } from '../seal/domain-keys/errors.ts';
 import type { StartContext, StoreAndJournal } from '../server/front/store-and-journal.ts';
 import { sharedSettingsTable } from '../settings/shared-row.ts';
-import { findHead, requireHistory } from './tree/anchor.ts';
+import { requireHistory } from './tree/anchor.ts';
 
 /** The end of a start and an approval read these, so a refusal of their rows would leave no way to accept them. */
 const NEEDED_TO_ACCEPT = [
@@ -31,28 +28,8 @@ const NEEDED_TO_ACCEPT = [
 const COMPARE_TICK_MS = 10_000;
 const SAVE_TICK_MS = 1000;
 
-/** Call it after `domain.start`, which refuses a domain state from before the journal knew the rows. */
-export async function checkRowsAtStart(
-  { log }: StartContext,
-  freshRows: FreshRows,
-  domain: Domain,
-  rows: Rows,
-  isRestored: boolean,
-): Promise<void> {
-  if (freshRows.mode === 'trusting') {
-    // The tree is begun only after this step. If its head is hidden now, the tree refuses the trusted states later.
-    if ((await findHead(rows)) !== undefined) throw stateBeforeUpdate();
-    log.warn(
-      'this is the first start that checks rows against the journal: it trusts the rows that it finds, ' +
-        'so an earlier rollback stays undetected',
-    );
-    await freshRows.log.record('RowsTrusted', {});
-    await retryConflicts(() => freshRows.trust(freshRows.tables));
-    freshRows.log.isIncomplete = false;
-    await retryConflicts(freshRows.log.save);
-    await retryConflicts(() => domain.sealRowLog());
-    freshRows.mode = 'starting';
-  }
+/** Compares the rows that the rest of a start needs. Call it after `domain.start`. */
+export async function checkRowsAtStart(freshRows: FreshRows, rows: Rows, isRestored: boolean): Promise<void> {
   if (isRestored) await freshRows.trust(freshRows.tables.filter(({ backup }) => backup === 'never'));
   await requireHistory(freshRows, rows);
   await freshRows.compare(NEEDED_TO_ACCEPT);

@@ -5,6 +5,7 @@ import { dirname, join, resolve } from 'node:path';
 import { isatty } from 'node:tty';
 import type { RunningServer } from '../cli/serve.ts';
 import { lockholmVersion } from '../cli/version.ts';
+import { refuseEarlierFolder } from '../convert/earlier-folder.ts';
 import { assertDefined } from '../core/ids.ts';
 import type { JsonObject } from '../core/json.ts';
 import { programFile } from '../core/program-file.ts';
@@ -58,6 +59,7 @@ export async function serve(
 ): Promise<RunningServer> {
   if (settings.init !== null) await checkInit(settings.init);
   if (settings.store !== null) checkNodeStart(settings);
+  await refuseEarlierFolder(settings.data);
   await checkFirstStart(settings);
   for (const { key } of remoteHsmHosts(settings)) (await readPresharedKey(key)).fill(0);
   if (settings.volumeHost !== null) (await readPresharedKey(settings.volumeHostKey, VOLUME_HOST)).fill(0);

@@ -7,7 +7,7 @@ import { defineTable } from '../platform/database/table.ts';
  */
 export const sharedSettingsTable = defineTable<JsonObject>({
   name: 'shared-settings',
-  sinceSchema: 8,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'never',
   isDeciding: true,

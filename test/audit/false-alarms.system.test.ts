@@ -1,7 +1,6 @@
 /** What happens to a server without an attacker must neither hold it nor stop its checkpoints. */
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
-import { cp, readdir } from 'node:fs/promises';
+import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { test } from 'node:test';
@@ -23,7 +22,7 @@ import { journalPath, storePath } from '../../src/platform/files/data-files.ts';
 import { startSite } from '../backup/site.ts';
 import { ACCOUNT, REGION, startNode } from '../operator/node.ts';
 import { engines, folder, setUp } from '../operator/tree-site.ts';
-import { anyCaller, succeeded } from '../support/any-service.ts';
+import { anyCaller } from '../support/any-service.ts';
 import { createRootKey } from '../support/nodes.ts';
 import { startProcess, type TestServer } from '../support/server.ts';
 
@@ -124,25 +123,6 @@ test('a restore to a point with many anchors after the last checkpoint', async (
   await site.use('data');
   await site.operator('BeginNewLog');
   await requireNoAlarm(site.server());
-});
-
-// The last release of schema 8 wrote this folder: a key, its uses, a checkpoint, a snapshot, and then an alias.
-test('a start on data from before anchors', async () => {
-  const data = join(folder.path, 'earlier');
-  await cp(join(import.meta.dirname, '..', 'vectors', 'data-folder-schema-8'), data, { recursive: true });
-  execFileSync('chmod', ['-R', 'u=rwX,go=', data]);
-  for (const end of ['kill', 'stop'] as const) {
-    const server = await startProcess({ data });
-    try {
-      const kms = async (name: string, input: object) =>
-        JSON.parse(succeeded(await anyCaller(server)(`kms:${name}`, input)));
-      const { KeyId } = (await kms('DescribeKey', { KeyId: 'alias/kept' })).KeyMetadata;
-      assert.equal((await kms('GetKeyLastUsage', { KeyId })).KeyLastUsage.Operation, 'Decrypt');
-      await requireNoAlarm(server);
-    } finally {
-      await server[end]();
-    }
-  }
 });
 
 test("retention, after which a tenant's check fails only if it had not seen the entries", async (t) => {

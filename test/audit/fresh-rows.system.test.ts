@@ -1,7 +1,6 @@
 /** An attacker who can write to the database puts back, removes and revives rows, on both stores. */
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
-import { cp, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
@@ -292,13 +291,9 @@ test('a revoked access key and revoked sessions end on a node whose feed hides t
   }
 });
 
-test('only the first start on data of an earlier release trusts the rows, and no tenant has their entries', async (t) => {
-  const data = join(folder, 'earlier');
-  await cp(join(import.meta.dirname, '..', 'vectors', 'data-folder'), data, { recursive: true });
-  execFileSync('chmod', ['-R', 'u=rwX,go=', data]);
-  const first = await startServer({ data });
-  await first.stop();
-  assert.match(first.logged(), /trusts the rows that it finds/);
+test('no tenant has the entries of rows, and a start without their snapshot does not trust them', async (t) => {
+  const data = join(folder, 'no-snapshot');
+  await (await startServer({ data })).stop();
   const accounts = (await eventsOf(data))
     .filter(({ name }) => name === 'RowsChanged')
     .map(({ account }) => account);
@@ -309,6 +304,5 @@ test('only the first start on data of an earlier release trusts the rows, and no
   }
   const second = await startServer({ data, refusesRows: true });
   t.after(() => second.stop());
-  assert.doesNotMatch(second.logged(), /trusts the rows/);
   assert((await kinds(second)).includes('missing access-key'));
 });

@@ -103,7 +103,7 @@ test('a write that fails after it was stored is not counted twice', async (t) =>
   assert.equal((await view.get(rows, keyArn(1))).ciphertexts, 3);
 });
 
-test('who received plaintext is known after a kill, after a stop, and from rows of an earlier version', async (t) => {
+test('who received plaintext is known after a kill, after a stop, and after its rows were lost', async (t) => {
   const folder = await temporaryFolder(t);
   const first = await serve(t, folder);
   await first.append();
@@ -126,8 +126,8 @@ test('who received plaintext is known after a kill, after a stop, and from rows 
       .map((row) => ({ ...row, version: row.version + 1, mac: new Uint8Array() })),
   });
   await end(false);
-  const upgraded = await serve(t, folder);
-  assert.deepEqual(await upgraded.audit.receipts(keyArn(2)), receipts);
-  assert.deepEqual(await upgraded.audit.receipts('issued'), []);
-  assert.deepEqual(await upgraded.count(), expected);
+  const rebuilt = await serve(t, folder);
+  assert.deepEqual(await rebuilt.audit.receipts(keyArn(2)), receipts);
+  assert.deepEqual(await rebuilt.audit.receipts('issued'), []);
+  assert.deepEqual(await rebuilt.count(), expected);
 });

@@ -1,7 +1,7 @@
 /** An attacker who writes both database and journal brings in authentic rows, entries and snapshots of another history. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { cp, mkdir, mkdtemp, readFile, rm } from 'node:fs/promises';
+import { cp, mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
@@ -159,35 +159,6 @@ for (const store of ['SQLite', 'PostgreSQL'])
       await use(server, key);
     });
   });
-
-test('the domain state from before an update does not make the rows trusted again', async (t) => {
-  const data = join(folder, 'updated');
-  await cp(join(import.meta.dirname, '..', 'vectors', 'data-folder'), data, { recursive: true });
-  execFileSync('chmod', ['-R', 'u=rwX,go=', data]);
-  const main = inFolder(data);
-  const earlier = await main.rows(`NOT ${TREE}`);
-  const key = await run(main, async (server) => {
-    const created = await createRootKey(server.data);
-    await checkpoint(server);
-    return created;
-  });
-  const active = await main.rows(`id = '${key.accessKeyId}' AND tbl = 'access-key'`);
-  await run(main, (server) => revoke(server, key));
-  const identity = await main.rows("id = 'identity'");
-  await rm(journalPath(data), { recursive: true });
-  await mkdir(journalPath(data), { mode: 0o700 });
-  await main.replace(`NOT ${TREE}`, [...earlier, ...active, ...identity]);
-  await assert.rejects(run(main, check), /from before the update/);
-
-  // The attacker hides the tree during the start, but needs it to extend the checkpoints.
-  const tree = await main.rows(TREE);
-  await main.replace(TREE, []);
-  const server = await main.start();
-  t.after(() => server.stop());
-  await main.replace(TREE, tree);
-  await checkpoint(server).catch(() => undefined);
-  await assert.rejects(use(server, key), MUST_ACT);
-});
 
 test('an access key that a restore left behind does not come back with its entry', async () => {
   await using site = await startSite();

@@ -4,9 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import type { EventFacts } from '../../src/platform/audit/contract.ts';
-import { encodeSegmentHeader, HEADER_SIZE } from '../../src/platform/audit/journal/segment-file.ts';
 import { type Random, rounds, seeded } from '../support/random.ts';
-import { NODE } from './sample.ts';
 import { BODIES, flip, holds, LOG, open, put, refuses, type Written, written } from './written.ts';
 
 const KINDS = ['log', 'bodies'] as const;
@@ -196,40 +194,5 @@ describe('damage that is not a torn write', () => {
         }
       }
     }
-  });
-});
-
-describe('a segment of version 1', () => {
-  /** Its records tell their place in a write, and nothing was written over zeros. */
-  async function old(t: Parameters<typeof written>[0], batches: readonly number[]): Promise<Written> {
-    const w = await written(t, batches);
-    const header = { version: 1, first: 0, previous: Buffer.alloc(32), node: NODE } as const;
-    for (const kind of KINDS) {
-      w[kind].set(encodeSegmentHeader(kind, header));
-      for (const [record, at] of w.starts[kind].entries())
-        w[kind].writeUInt32BE(record - w[kind].readUInt32BE(at + 4), at + 4);
-    }
-    return w;
-  }
-
-  it('is truncated after any torn write, and continues in the same format', async (t) => {
-    const w = await old(t, [2, 4]);
-    for (let logs = 2; logs <= 6; logs += 1) {
-      for (let bodies = 2; bodies <= 6; bodies += 1) {
-        const log = w.log.subarray(0, (w.starts.log[logs] ?? w.log.length) + 30);
-        await put(w, { log, bodies: w.bodies.subarray(0, w.starts.bodies[bodies]) });
-        await holds(w.folder, w.events, Math.min(logs, bodies));
-      }
-    }
-    const file = await readLeft(w, LOG);
-    assert.equal(file.readUInt32BE(8), 1);
-  });
-
-  it('is refused when records are missing in the middle', async (t) => {
-    const w = await old(t, [2, 3, 4]);
-    await refuses(w, { log: w.log.subarray(0, w.starts.log[4]) }, LOG);
-    await refuses(w, { bodies: w.bodies.subarray(0, HEADER_SIZE) }, BODIES);
-    const hole = Buffer.from(w.log).fill(0, w.starts.log[6], w.starts.log[7]);
-    await refuses(w, { log: hole }, LOG);
   });
 });

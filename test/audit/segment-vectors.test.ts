@@ -41,22 +41,27 @@ async function written(t: TestContext, version: string): Promise<string> {
 }
 
 describe('the segment vector', () => {
-  for (const version of ['1', '2']) {
-    it(`of version ${version} can be read entry by entry and appended to`, async (t) => {
-      const journal = await openJournal(await written(t, version), { node: NODE });
-      t.after(() => journal.close());
-      const added = [event(), event()];
-      for (const each of added) await journal.append(each);
-      const found = await collect(journal.read(0));
-      assert.equal(found.length, 6);
-      for (const [index, entry] of found.entries()) {
-        const expected = [...events, ...added][index];
-        assert.equal(entry.id, expected?.id);
-        assert(Buffer.from(entry.envelope).equals(expected?.envelope ?? Buffer.alloc(0)));
-        assert(Buffer.from(entry.body).equals(expected?.body ?? Buffer.alloc(0)));
-      }
-    });
-  }
+  it('of version 1 is refused, and not truncated as a torn write', async (t) => {
+    const folder = await written(t, '1');
+    await assert.rejects(openJournal(folder, { node: NODE }), /commit 3af76ff0/);
+    for (const [name, bytes] of Object.entries(versions[1] ?? {}))
+      assert.equal((await readFile(join(folder, name))).toString('hex'), bytes, name);
+  });
+
+  it('can be read entry by entry and appended to', async (t) => {
+    const journal = await openJournal(await written(t, '2'), { node: NODE });
+    t.after(() => journal.close());
+    const added = [event(), event()];
+    for (const each of added) await journal.append(each);
+    const found = await collect(journal.read(0));
+    assert.equal(found.length, 6);
+    for (const [index, entry] of found.entries()) {
+      const expected = [...events, ...added][index];
+      assert.equal(entry.id, expected?.id);
+      assert(Buffer.from(entry.envelope).equals(expected?.envelope ?? Buffer.alloc(0)));
+      assert(Buffer.from(entry.body).equals(expected?.body ?? Buffer.alloc(0)));
+    }
+  });
 
   it('matches the bytes written for the same events', async (t) => {
     const folder = await temporaryFolder(t);

@@ -56,7 +56,7 @@ function setUp(attached: string[], session?: object, onRead = (_id: string): voi
     budget: new StepBudget(),
     record: { allowedBy: [] },
   } as unknown as Call<never>;
-  const authorizer = new PolicyAuthorizer({ rows, bindsRoot: () => true });
+  const authorizer = new PolicyAuthorizer(rows);
   return { values, call, authorize: async (asked = target) => authorizer.authorize(call, asked) };
 }
 

@@ -5,11 +5,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { verifyRepository } from '../../src/backup/verify.ts';
-import { listSnapshots } from '../../src/backup/write/prune.ts';
-import { openSession } from '../../src/backup/write/session.ts';
 import { Gmac } from '../../src/core/gcm.ts';
-import { openRows } from '../../src/platform/database/rows.ts';
-import { row } from '../database/fixtures.ts';
 import { setUp } from './fixture.ts';
 
 const PATH = 'notes/1';
@@ -43,41 +39,6 @@ for (const [name, ref] of Object.entries({
     await (await open()).save(true);
     await check();
   });
-
-for (const isRestarted of [false, true])
-  test(`without a checksum, a range must equal its earlier copy${isRestarted ? ', after restarts too' : ''}`, async (t) => {
-    const { change, open, folder, source, store, restore } = await setUp(t);
-    const first = await open();
-    const save = async (withSnapshot: boolean) => (isRestarted ? await open() : first).save(withSnapshot);
-    await save(true);
-    await change({ range });
-    await save(false);
-    await writeFile(join(source.data, PATH), 'notes/X');
-    await store.commit({ put: [row('a', 2, JSON.stringify({ path: PATH, range }), 'note')] });
-    for (const withSnapshot of [false, true, true]) await save(withSnapshot);
-    assert.deepEqual((await listSnapshots(folder, source)).at(-1)?.lostRows, ['note a']);
-    assert.deepEqual((await restore()).losses, []);
-    assert.equal(await readFile(join(source.data, 'restored', PATH), 'utf8'), PATH);
-  });
-
-test('copies without a checksum displace those of an earlier seal only on command', async (t) => {
-  const { change, open, folder, source, store, clock } = await setUp(t);
-  await change();
-  await (await open()).save(true);
-  const outline = async (name: string) =>
-    name.endsWith('01') ? { seal: 1, text: '{"hash":""}' } : undefined;
-  const rows = await openRows(store, source.authenticator);
-  const guard = { check: async () => undefined };
-  const parts = { source: { ...source, rows }, path: '', days: () => 0, continues: () => undefined, guard };
-  const { repository } = (await open(Infinity, false, { outline })).pruner;
-  const { maintain, writer } = await openSession(parts, repository, assert.ifError);
-  const write = async (withSnapshot: boolean) => void (await writer.write(withSnapshot));
-  clock.time += 25 * 3_600_000;
-  await assert.rejects(maintain(write, false), /no checksum.*prune --now/);
-  assert.equal((await listSnapshots(folder, source)).length, 2);
-  await maintain(write, true);
-  assert.equal((await listSnapshots(folder, source)).length, 1);
-});
 
 for (const kind of ['log', 'bodies'])
   test(`a damaged journal file does not displace the points that have its bytes: ${kind}`, async (t) => {

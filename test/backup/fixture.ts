@@ -1,10 +1,8 @@
 /** A store, a journal and a repository without a server, and a table that the backup code has never heard of. */
 import assert from 'node:assert/strict';
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import type { TestContext } from 'node:test';
-import { gunzipSync } from 'node:zlib';
-import { checkJournal } from '../../src/backup/legacy/journal-files.ts';
 import { writeCopy } from '../../src/backup/repository/copies.ts';
 import { folderRepository, initRepository } from '../../src/backup/repository/folder.ts';
 import { guardRemovals, type UnguardedAccess } from '../../src/backup/repository/removals.ts';
@@ -15,6 +13,7 @@ import { Pruner } from '../../src/backup/write/prune.ts';
 import { readHead } from '../../src/backup/write/session.ts';
 import { type BackupSource, cutFiles } from '../../src/backup/write/source.ts';
 import { openJournal } from '../../src/platform/audit/journal/journal.ts';
+import { readJournalFiles } from '../../src/platform/audit/journal/read-files.ts';
 import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
 import { defineTable, type FileRef, untypedTable } from '../../src/platform/database/table.ts';
 import { event, NODE, temporaryFolder } from '../audit/sample.ts';
@@ -104,22 +103,8 @@ export async function setUp(t: TestContext) {
       const outcome = await restoreBackup({ backup, data: restored, tables: [notes] });
       assert.deepEqual([...damage, ...losses, ...notices, ...outcome.losses], []);
       assert.equal(await readFile(join(restored, `notes/${version}`), 'utf8'), `notes/${version}`);
-      assert.equal((await checkJournal(join(restored, 'journal'), false)).end, version);
+      assert.equal((await Array.fromAsync(readJournalFiles(join(restored, 'journal')))).length, version);
       await rm(restored, { recursive: true });
     },
   };
-}
-
-/** Writes the files of a test vector to a new folder. Returns a function that resolves names in it. */
-export async function unpackVector(t: TestContext, format: string) {
-  const folder = await temporaryFolder(t);
-  const path = (name: string) => join(folder, name);
-  const { files } = JSON.parse(
-    await readFile(join(import.meta.dirname, `../vectors/backup-${format}.json`), 'utf8'),
-  );
-  for (const [name, content] of Object.entries<string>(files)) {
-    await mkdir(dirname(path(name)), { recursive: true });
-    await writeFile(path(name), gunzipSync(Buffer.from(content, 'base64')), { mode: 0o600 });
-  }
-  return path;
 }

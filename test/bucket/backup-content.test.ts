@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { guardRemovals, type UnguardedAccess } from '../../src/backup/repository/removals.ts';
 import { BucketContent } from '../../src/backup/write/bucket-content.ts';
+import { Gmac } from '../../src/core/gcm.ts';
 import { manifestOffset } from '../../src/services/s3/envelope/layout.ts';
 import { innerSize } from '../../src/services/s3/envelope/two-layers.ts';
 import { contentFile } from '../../src/services/s3/model/rows.ts';
@@ -21,11 +22,12 @@ async function copy(length: number) {
     remove: async () => undefined,
   } as unknown as UnguardedAccess);
   const source = {
-    fill: async (buffer: Buffer, at: number) => buffer.subarray(0, length - at),
+    fill: async (buffer: Buffer, at: number) => buffer.fill(0).subarray(0, length - at),
     close: async () => undefined,
   };
   const bucket = { locate: () => ({ open: async () => source, readSmall: () => assert.fail() }) };
-  const ref = contentFile({ generation, size: SIZE });
+  const gmac = new Gmac().update(Buffer.alloc(length)).digest();
+  const ref = contentFile({ generation, gmac, size: SIZE });
   const isCopied = await new BucketContent(bucket, repository, (work) => work()).copy(
     'name',
     generation,

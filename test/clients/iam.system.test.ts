@@ -12,7 +12,6 @@ import { readJournal } from '../../src/cli/audit/journal.ts';
 import { callUnchecked } from '../../src/cli/operator-client.ts';
 import type { ListedAccess } from '../../src/operator/custody/list-access.ts';
 import { parseBody, parseEnvelope } from '../../src/platform/audit/entry.ts';
-import type { EnforcedPolicies } from '../../src/services/kms/operator/enforce-policies.ts';
 import { lockholm } from '../support/command-line.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startServer, type TestServer } from '../support/server.ts';
@@ -88,9 +87,6 @@ test('an operator lists who can use a key, and resets a policy that locks everyo
   assert.deepEqual(await can('kms:DescribeKey'), []);
   assert.deepEqual(await can('kms:Decrypt'), ['if kms:EncryptionContext:tenant StringEquals one']);
   assert.equal(await can('kms:PutKeyPolicy'), undefined);
-  const { Refusing } = await callUnchecked<EnforcedPolicies>(server.data, 'EnforcePolicies', {});
-  const refused = Refusing.find(({ KeyArn }) => KeyArn === KeyId)?.Actions;
-  assert.deepEqual(refused, ['kms:Encrypt', 'kms:Decrypt', 'kms:GenerateDataKey', 'kms:PutKeyPolicy']);
 
   const put = new PutKeyPolicyCommand({ KeyId, Policy: sealed, BypassPolicyLockoutSafetyCheck: true });
   await assert.rejects(kms.send(put), { name: 'AccessDeniedException' });

@@ -51,10 +51,17 @@ test('a withdrawn imported key is not advised to move to a key that the operator
   assert.doesNotMatch(forTenant, /only copy/, 'a tenant’s report cannot rule out a second import');
 });
 
-test('an object of an earlier release is in doubt for a thief of a backup', async () => {
+test('an object with an unknown history is in doubt for a thief of a backup', async () => {
   for (const [more, expected] of [
     [{ earlier: [] }, 'with others'],
-    [{}, 'not known'],
+    [
+      {
+        earlier: [
+          { material: 'unknown', bucket: '', time: kms.clock.time, remains: false, isRewrapped: false },
+        ],
+      },
+      'not known',
+    ],
   ] as const) {
     await storeObject(more);
     const reporter = reporterOf(kms, { backups: [backupAt(kms.clock.time)] });
@@ -71,7 +78,7 @@ test('a former administrator may have the key, and the seal for later backups th
     const history = [
       { from: 1, facts: rootIs('ann') },
       { from: left, facts: declared },
-    ].map((each) => ({ ...each, host: HOST, user: machine.user }));
+    ].map((each) => ({ ...each, event: '', host: HOST, user: machine.user }));
     const sources = { declarations: async () => history, sessionKeysSince: () => left, now: () => time + 2 };
     return reporterOf(kms, { declared, backups: [backupAt(time)], sources }).ask('ann', 's3://old');
   };

@@ -34,7 +34,7 @@ const cluster: ClusterRecord = {
   tags: [],
   hsms: [],
 };
-const content = { size: 1, sha256: '', keys: 1 };
+const content = { size: 1, sha256: '', keys: 1, changes: {} };
 const receipt = { since: 1, receipt: '', time: 2 };
 
 let kms: TestKms;
@@ -80,7 +80,6 @@ test('a backup made in unattended mode stays under the seal after the mode chang
   };
   assert.deepEqual(await opened({ ...content, hostOpens: true }), [true]);
   assert.deepEqual(await opened({ ...content, hostOpens: false }), [false]);
-  assert.deepEqual(await opened(content), [true], 'nobody recorded it');
   assert.deepEqual(await opened(undefined), [false], 'it is being made');
 });
 

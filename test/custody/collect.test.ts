@@ -198,7 +198,7 @@ test("a former root on the tenant's HSM machine could have taken a copy", async 
   const arn = await hsmKey(kms);
   const now = kms.clock.time;
   const rootIs = (party: string) => [...commandOnly, declare('root', { party, host: 'tenants' })];
-  const then = { host: HOST, user: 'lockholm' };
+  const then = { event: '', host: HOST, user: 'lockholm' };
   const declarations = async () => [
     { ...then, from: 0, facts: rootIs('Bob') },
     {
@@ -233,6 +233,7 @@ const holders = [{ place: 'hsm:cluster-1', under: 'hsm-key' }] as const;
 const fromHsm = (lineage: string, time: number) => ({
   clusterId: 'cluster-1',
   hsmId: 'hsm-1',
+  handle: '0000000000000001',
   lineage,
   time,
 });

@@ -49,7 +49,7 @@ export function reporterOf({ rows, clock }: TestKms, given: Given = {}): Reporte
     now: () => clock.now(),
     machine: async () => ({ ...machine, ...given.machine }),
     declared,
-    declarations: async () => [{ from: 0, facts: declared, host: HOST, user: machine.user }],
+    declarations: async () => [{ from: 0, event: '', facts: declared, host: HOST, user: machine.user }],
     declarationsEntries: () => [],
     backups: async () => given.backups ?? [],
     domainKeys: async () => [1],

@@ -44,7 +44,7 @@ test('confined staff need the weakest quorum, and those with access to the machi
 });
 
 test('staff who were confined only later may have kept the key', async () => {
-  const period = { host: HOST, user: 'lockholm' };
+  const period = { event: '', host: HOST, user: 'lockholm' };
   const declarations = async () => [
     { ...period, from: 0, facts: [] },
     { ...period, from: established + 1, facts: commandOnly },

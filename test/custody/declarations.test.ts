@@ -29,6 +29,7 @@ const rootIs = (party: string) => [
 ];
 const then = (from: number, facts: Declaration['facts']): DeclaredSince => ({
   from,
+  event: '',
   facts,
   host: HOST,
   user: machine.user,

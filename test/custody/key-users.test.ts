@@ -4,7 +4,6 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { rootArn } from '../../src/core/ids.ts';
 import { ISSUED, UNKNOWN_HOLDER } from '../../src/platform/audit/views/receipts.ts';
-import { enforcementFrom } from '../../src/platform/auth/enforcement.ts';
 import { ACCOUNT, OTHER_ACCOUNT, startKms, type TestKms } from '../support/kms.ts';
 import { overwriteRow } from '../support/rows.ts';
 import { declare, HOST, machine, reporterOf, withCredential } from './collected.ts';
@@ -14,7 +13,6 @@ let kms: TestKms;
 before(async () => {
   kms = await startKms();
   await withCredential(kms);
-  await kms.rows.commit(enforcementFrom(kms.clock.time));
 });
 after(() => kms.stop());
 
@@ -122,7 +120,7 @@ test('a "No" has its limits, and says until when the actor could see data in use
     declare('provider', { party: 'oldhost', host: HOST }),
   ];
   const declarations = async () =>
-    [earlier, []].map((facts, i) => ({ from: i * 1000, facts, host: HOST, user: machine.user }));
+    [earlier, []].map((facts, i) => ({ from: i * 1000, event: '', facts, host: HOST, user: machine.user }));
   const reporter = reporterOf(kms, { declared: [], sources: { declarations, sessionKeysSince: () => 2000 } });
   const arn = await newKey();
   const notes = async (who: string) => (await reporter.ask(who, arn)).notes.join();

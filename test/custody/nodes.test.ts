@@ -35,7 +35,7 @@ async function setUp(t: TestContext, own = machine) {
     const declared = [...commandOnly, ...more];
     const sources = {
       machine: () => withNodes(own, kms.rows, generation),
-      declarations: async () => [{ from: 0, facts: declared, host: 'this', user: '' }],
+      declarations: async () => [{ from: 0, event: '', facts: declared, host: 'this', user: '' }],
     };
     const { subjects, warnings, custodians } = await reporterOf(kms, { declared, sources }).about(Arn);
     const subject = subjects[0] ?? assert.fail();

@@ -75,6 +75,7 @@ test('keys of two accounts that imported the same key of an HSM are copies of ea
   const from = {
     clusterId: 'cluster-1',
     hsmId: 'hsm-1',
+    handle: '0000000000000001',
     lineage: 'one',
     time: 1,
     origin: 'generated',
@@ -134,6 +135,7 @@ test('a former reader of the data folder may have kept its keys', async () => {
   kms.clock.time += 1000;
   const since = (from: number, facts: readonly Declared[]) => ({
     from,
+    event: '',
     facts,
     host: HOST,
     user: machine.user,

@@ -4,7 +4,6 @@ import { after, test } from 'node:test';
 import { systemClock } from '../../src/core/clock.ts';
 import type { AliasName, KeyId, Region } from '../../src/core/ids.ts';
 import { type Engine, EngineError } from '../../src/engine/protocol/messages.ts';
-import { enforcementFrom, openEnforcement } from '../../src/platform/auth/enforcement.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import { settingTable } from '../../src/platform/database/table.ts';
 import { withCommit } from '../../src/platform/database/with-commit.ts';
@@ -39,14 +38,6 @@ test('a listener that fails gets its changes again, and the catch-up fails meanw
   await assert.rejects(rows.refresh());
   for (let i = 0; i < 2; i++) await rows.refresh();
   assert.deepEqual(seen, ['watched', 'watched']);
-});
-
-test('policies bind root users once another node has enforced them', async () => {
-  const rows = await newNode();
-  const enforcement = await openEnforcement(rows, rows);
-  await other.commit(enforcementFrom(0));
-  await rows.refresh();
-  assert.equal(enforcement.isOn, true);
 });
 
 test('a job sees the change with which another node scheduled it', async () => {

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { chmodSync, copyFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
+import { FIRST_SCHEMA } from '../../src/platform/database/sqlite/migrate.ts';
 import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
 import { temporaryFolder } from './temporary.ts';
 
@@ -19,9 +20,9 @@ const migrations = join(
 const key = (n: number) => `000000000000/eu-central-1/key-${n}`;
 const text = (bytes: Uint8Array | undefined) => Buffer.from(bytes ?? []).toString();
 
-describe('stores that an earlier Lockholm wrote', () => {
+describe('stores of each schema', () => {
   it('are kept as vectors, one for each schema', () => {
-    const schemas = readdirSync(migrations).map((_, i) => `schema-${i + 1}.db`);
+    const schemas = readdirSync(migrations).map((_, i) => `schema-${FIRST_SCHEMA + i}.db`);
     assert.deepEqual(readdirSync(vectors).toSorted(), schemas.toSorted());
   });
 
@@ -44,7 +45,7 @@ describe('stores that an earlier Lockholm wrote', () => {
         const outbox = await store.outbox(10);
         assert.deepEqual(
           outbox.map(({ id, envelope, body, mac }) => [id, text(envelope), text(body), text(mac)]),
-          [['event-2', '{"n":2}', 'body 2', name === 'schema-1.db' ? '' : 'mac of event 2']],
+          [['event-2', '{"n":2}', 'body 2', 'mac of event 2']],
         );
         assert.equal(await store.position(), '3');
         assert.deepEqual(

@@ -5,6 +5,7 @@ import { cpSync, mkdirSync, mkdtempDisposableSync, readdirSync, readFileSync, wr
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { test } from 'node:test';
+import { newestSchema } from '../../src/platform/database/sqlite/migrate.ts';
 
 const root = join(import.meta.dirname, '..', '..');
 const SKIPPED = ['.git', '.cache', '.lockholm', 'node_modules', 'dist', 'dist.test'];
@@ -20,7 +21,7 @@ test('the example service compiles, and passes the acceptance suite', () => {
   // The sandbox of the engines refuses a symbolic link, and hard links need both folders on one disk.
   const modules = [join(root, 'node_modules'), copy.path];
   if (spawnSync('cp', ['-al', ...modules]).status !== 0) spawnSync('cp', ['-a', ...modules]);
-  const schema = readdirSync(inCopy('src/platform/database/sqlite/migrations')).length + 1;
+  const schema = newestSchema() + 1;
   const [, section = ''] = readFileSync(inCopy('CONTRIBUTING.md'), 'utf8').split('## Adding a service');
   for (const [, file = '', block = ''] of section.matchAll(/`([^`]+)`:\n\n {3}```\w+\n(.*?)^ {3}```$/gms)) {
     mkdirSync(dirname(inCopy(file)), { recursive: true });

@@ -16,6 +16,7 @@ export const order = [
   'platform/jobs',
   'platform/processes',
   'platform/audit',
+  'convert',
   'platform/auth',
   'platform/api',
   'platform/bucket',

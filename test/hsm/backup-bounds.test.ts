@@ -111,7 +111,7 @@ test('an oversized backup is discarded so that another can be written', () => {
 
 test('a backup that contains anything but changes is refused', () => {
   const [key, nonce, aad] = [createSecretKey(randomBytes(32)), randomBytes(12), Buffer.from('aad')];
-  const header = { version: 1, clusterId: '', clusterCertificate: '', wraps: [], mac: undefined };
+  const header = { version: 2, clusterId: '', clusterCertificate: '', wraps: [], mac: Buffer.alloc(0) };
   for (const content of [Buffer.from([0, 1, 134, 161]), Buffer.from([0, 0, 0, 1])]) {
     const sealed = Buffer.alloc(content.length + 16);
     gcmSeal(key, nonce, aad, content, sealed, 0);

@@ -4,6 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { readBackupHeader } from '../../src/hsm/backup/header.ts';
 import { decodeValue, encodeValue } from '../../src/hsm/files/objects.ts';
 import { openMessage } from '../../src/hsm/keys/message-cipher.ts';
 import { objectOf } from '../../src/hsm/objects/object.ts';
@@ -30,6 +31,7 @@ interface Vectors {
   };
   readonly backup: {
     readonly blob: string;
+    readonly earlierBlob: string;
     readonly clusterCertificate: string;
     readonly hostSecret: string;
     readonly keys: number;
@@ -109,7 +111,11 @@ test('an old store and its audit log can be opened', async () => {
   assert.deepEqual([told.state, told.keys, told.users], ['active', keys, users]);
 });
 
-test('an old backup can be restored', async () => {
+test('a backup of version 1, which has no MAC, is refused', () => {
+  assert.throws(() => readBackupHeader(bytes(kept.backup.earlierBlob), () => undefined), /commit 3af76ff0/);
+});
+
+test('the vector of a backup can be restored', async () => {
   const { blob, clusterCertificate, hostSecret, keys, users } = kept.backup;
   const own = join(folder, 'restored');
   mkdirSync(own);

@@ -257,7 +257,7 @@ test('a key policy and a trust policy with identical text are evaluated separate
   } as unknown as Call<never>;
   const policy = JSON.stringify({ Statement: { Effect: 'Allow', Principal: { AWS: arn }, Action: '*' } });
   const target = { resource: '*', account: ACCOUNT, policy, policyIsRequired: true };
-  const authorizer = new PolicyAuthorizer({ rows: kms.rows, bindsRoot: () => true });
+  const authorizer = new PolicyAuthorizer(kms.rows);
   const authorize = (action: string) => () => authorizer.authorize(call, { ...target, action });
   assert.doesNotThrow(authorize('sts:AssumeRole'));
   assert.throws(authorize('kms:Decrypt'), { code: 'AccessDeniedException' });

@@ -268,7 +268,13 @@ test('lineage records an import by its hashes, and that external copies exist', 
 test('an export receipt for the same bytes identifies the origin of imported material', async () => {
   const { KeyId } = await emptyKey();
   const hsm = { place: 'hsm:cluster-1', under: 'hsm-key' } as const;
-  const from = { clusterId: 'cluster-1', hsmId: 'hsm-1', lineage: 'abcd', time: 7 };
+  const from = {
+    clusterId: 'cluster-1',
+    hsmId: 'hsm-1',
+    handle: '0000000000000001',
+    lineage: 'abcd',
+    time: 7,
+  };
   for (const [matching, expected] of [
     [false, [{ place: 'outside', under: 'not-known' }]],
     [true, [{ place: 'outside', under: 'not-known' }, hsm]],

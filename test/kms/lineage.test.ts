@@ -30,7 +30,13 @@ test('a receipt is recorded once, matched by the wrapped bytes, and lists what l
   const { KeyId } = await emptyKey();
   const input = await request(KeyId, randomBytes(32));
   const wrappedHash = createHash('sha256').update(input.EncryptedKeyMaterial).digest('hex');
-  const from = { clusterId: 'cluster-1', hsmId: 'hsm-1', lineage: 'abcd', time: 7 };
+  const from = {
+    clusterId: 'cluster-1',
+    hsmId: 'hsm-1',
+    handle: '0000000000000001',
+    lineage: 'abcd',
+    time: 7,
+  };
   const receipt = {
     publicKeyHash: Buffer.from(input.ImportToken).toString('hex', 11, 43),
     holders: [{ place: 'hsm:cluster-1', under: 'hsm-key' }] as const,

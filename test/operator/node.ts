@@ -123,7 +123,7 @@ export async function startNode(
   const keyStores = bindKeyStores({ ...noClusters, rows, engine, events, clock, erase });
   const lastUsage = { trackingStart: 0, get: async () => undefined };
   const kms = bindKms({
-    authorizer: new PolicyAuthorizer({ rows, bindsRoot: () => true }),
+    authorizer: new PolicyAuthorizer(rows),
     rows,
     engine,
     events,

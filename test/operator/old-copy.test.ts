@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { createHmac, hash, randomBytes } from 'node:crypto';
 import { after, test } from 'node:test';
+import { EarlierFormError } from '../../src/core/earlier-form.ts';
 import { type DomainState, openDomainState, sealDomainState } from '../../src/engine/domain-state.ts';
 import { loadSeal, openByFile } from '../../src/engine/seal/file.ts';
 import { encodeSession } from '../../src/platform/auth/session.ts';
@@ -73,11 +74,11 @@ test('a restore ends the session key of the backup', async () => {
   await assert.rejects(send, EXPIRED);
 });
 
-test('the state of an older release gets a session key at startup', async () => {
+test('a state from before the journal knew the rows is refused', async () => {
   const { store, domain } = lone.node;
   const epoch = domain.inForce.epoch + 1;
-  const blob = sealDomainState(rootKey, { ...steal(), epoch, sessionKeys: [] }, randomBytes(12));
+  const { hasRowLog: _, ...earlier } = steal();
+  const blob = sealDomainState(rootKey, { ...earlier, epoch }, randomBytes(12));
   await store.commit({ put: [encodeState({ epoch, blob }, domain.inForce.version + 1)] });
-  await restart(false);
-  await forge(steal())();
+  await assert.rejects(restart(false), EarlierFormError);
 });

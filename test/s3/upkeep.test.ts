@@ -126,8 +126,8 @@ test('the check reads all objects and reports damage', folderOnly, async () => {
   assert.deepEqual(usage?.Current, { Objects: 7, Bytes: 15 * KIB * KIB + 10 });
 
   const whole = await check();
-  const { Damaged, Unread, Total, Done } = whole.found;
-  assert.deepEqual([whole.code, Damaged, Unread], [0, 0, 0], JSON.stringify(whole.found));
+  const { Damaged, Total, Done } = whole.found;
+  assert.deepEqual([whole.code, Damaged], [0, 0], JSON.stringify(whole.found));
   assert.deepEqual(Done, Total);
 
   for (const path of [altered, twice, alteredKms]) {

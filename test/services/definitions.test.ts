@@ -8,6 +8,7 @@ import type { Call } from '../../src/core/call.ts';
 import type { Shape, StructureShape } from '../../src/core/shape.ts';
 import { allTables } from '../../src/operator/tables.ts';
 import type { Rows } from '../../src/platform/database/rows-contract.ts';
+import { FIRST_SCHEMA, newestSchema } from '../../src/platform/database/sqlite/migrate.ts';
 import type { Table } from '../../src/platform/database/table.ts';
 import { buildService } from '../../src/platform/service/build.ts';
 import type { OperationRow, ServiceCall } from '../../src/platform/service/operation.ts';
@@ -156,15 +157,11 @@ test('a new table has a migration that names it, so that an older Lockholm refus
   const migrations = readdirSync(folder)
     .sort()
     .map((file) => readFileSync(join(folder, file), 'utf8'));
-  for (const { name: service, tables } of services)
-    for (const { name, sinceSchema } of tables) {
-      // These migrations were written by hand.
-      if (sinceSchema <= 6 && ['kms', 'cloudhsm', 's3'].includes(service)) continue;
-      assert.ok(
-        sinceSchema > 6 && migrations[sinceSchema - 1]?.includes(name),
-        `give ${name} sinceSchema ${migrations.length + 1}, and run npm run generate`,
-      );
-    }
+  for (const { name, sinceSchema } of services.flatMap(({ tables }) => tables))
+    assert.ok(
+      migrations[sinceSchema - FIRST_SCHEMA]?.split(/[\s,.]+/).includes(name),
+      `give ${name} sinceSchema ${newestSchema() + 1}, and run npm run generate`,
+    );
 });
 
 for (const { name, actionPrefix, model, tables, resources, operations, content } of services)

@@ -90,7 +90,6 @@ type Given = Partial<
     readonly attestationRoots: string;
     readonly limitsRequests: () => boolean;
     readonly takesChosenIds: boolean;
-    readonly bindsRoot: () => boolean;
   }
 >;
 
@@ -99,7 +98,6 @@ export async function startKms({
   attestationRoots,
   limitsRequests = () => false,
   takesChosenIds = false,
-  bindsRoot = () => true,
   ...given
 }: Given = {}): Promise<TestKms> {
   const folder = await mkdtemp(join(tmpdir(), 'lockholm-kms-'));
@@ -116,7 +114,7 @@ export async function startKms({
     const erase = coalesceRuns(() => store.erase());
     const keyStores = bindKeyStores({ ...noClusters, ...given, rows, engine, events, clock, erase });
     const kms = bindKms({
-      authorizer: new PolicyAuthorizer({ rows, bindsRoot }),
+      authorizer: new PolicyAuthorizer(rows),
       rows,
       engine,
       events,

@@ -141,8 +141,8 @@ export class JournalSegments {
     return { segment, chain, size: segment.first, log: HEADER_SIZE, bodies: HEADER_SIZE, lastEvent: '' };
   }
 
-  #headerOf({ version, first, previous }: Segment): SegmentHeader {
-    return { version, first, previous: Buffer.from(previous, 'hex'), node: this.#parts.journal.name };
+  #headerOf({ first, previous }: Segment): SegmentHeader {
+    return { first, previous: Buffer.from(previous, 'hex'), node: this.#parts.journal.name };
   }
 
   #filesUpTo({ segment: last, size, lastEvent, log, bodies }: Tail): Omit<Instant, 'cut'> {
@@ -194,8 +194,7 @@ export class JournalSegments {
       const { chunk } = batch;
       if (chunk.log.length + chunk.bodies.length < COPY_CHUNK && entry.index + 1 < end) continue;
       for (const kind of KINDS) {
-        if (segment.version > 1)
-          setWriteNumber(chunk[kind], entry.index + 1 - chunk.events.length - segment.first);
+        setWriteNumber(chunk[kind], entry.index + 1 - chunk.events.length - segment.first);
         yield range(kind, chunk[kind]);
       }
       batch = undefined;

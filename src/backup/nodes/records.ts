@@ -37,7 +37,7 @@ export const unsavedKeyTable = defineTable<{ readonly ids: readonly string[] }>(
 
 /** The header of a segment in which backups store the journal. The id is its first index, in 12 digits. */
 export interface SegmentStart {
-  readonly version: 1 | 2;
+  readonly version: number;
   /** The chain value of the segment before it, in hexadecimal. */
   readonly previous: string;
   /** A segment that was restored does not end before this index. */

@@ -31,7 +31,7 @@ const SILENT_MS = 2 * LEASE_MS;
 /** A hung repository delays the start of a node by this much. */
 const CHECK_MS = 10_000;
 const FEED = 1000;
-const NO_STATE: BackupState = { incomplete: 0, hasCompleteSnapshot: false };
+const NO_STATE: BackupState = { incomplete: 0 };
 
 export class SharedBackup implements Backup {
   readonly #parts: SharedBackupParts;

@@ -95,8 +95,6 @@ export interface ContentSummary {
   readonly lost: number;
   /** The rows of the first few of those. */
   readonly lostRows?: readonly string[];
-  /** The number of files and ranges whose rows have no checksum. */
-  readonly unchecked?: number;
 }
 
 /** The head of a record. Paths are relative to the data folder, and MACs are in base64. */

@@ -4,7 +4,9 @@ import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { refuseEarlierBackup, refuseEarlierFolder } from '../../convert/earlier-folder.ts';
 import { canonicalJson } from '../../core/canonical-json.ts';
+import { EarlierFormError } from '../../core/earlier-form.ts';
 import { assertDefined } from '../../core/ids.ts';
 import { HSM_BACKUPS_FOLDER } from '../../hsm-host/files.ts';
 import { parseEnvelope } from '../../platform/audit/entry.ts';
@@ -19,6 +21,7 @@ import type { Database } from '../../platform/database/postgres/database.ts';
 import { requireEmpty } from '../../platform/database/postgres/loader.ts';
 import type { StoreLoader } from '../../platform/database/sqlite/loader.ts';
 import { openDiskMap, openStoreLoader } from '../../platform/database/sqlite/loader.ts';
+import { isEarlierSchema } from '../../platform/database/sqlite/migrate.ts';
 import type { Table } from '../../platform/database/table.ts';
 import {
   JOURNAL_FOLDER,
@@ -32,8 +35,6 @@ import { syncFolder } from '../../platform/files/durable-file.ts';
 import { ignoreMissing } from '../../platform/files/missing-files.ts';
 import type { ClusterImage } from '../../services/cloudhsm/index.ts';
 import { BackupError, damagedFile } from '../errors.ts';
-import { isLegacyBackup } from '../legacy/check.ts';
-import { restoreLegacy } from '../legacy/restore.ts';
 import type { Archive } from '../repository/archive.ts';
 import { openArchive, proofRow, readRecords } from '../repository/archive.ts';
 import { folderRepository } from '../repository/folder.ts';
@@ -65,8 +66,6 @@ export interface RestoreOptions {
   readonly tables: readonly Table<object>[];
   /** Milliseconds since the epoch. Default: the newest point. */
   readonly at?: number | undefined;
-  /** For a backup in the earlier format, a copy of the server's folder `objects/`. */
-  readonly objects?: string | undefined;
   /** An unused prefix that takes the content of objects, instead of the data folder. */
   readonly objectBucket?: BucketSettings | undefined;
   /** An empty database that takes the rows. The data folder is then that of the first node. */
@@ -96,6 +95,7 @@ const MAX_NAMED = 1000;
 /** The folder gets its name only when it is complete, so if this rejects, nothing was changed. */
 export async function restoreBackup(options: RestoreOptions): Promise<Restored> {
   const { data, backup, database, inPlace } = options;
+  refuseEarlierBackup(backup);
   if (database && !inPlace) await requireEmpty(database, database.name);
   const found = await stat(data).catch(ignoreMissing);
   if (found !== undefined && (!found.isDirectory() || (await readdir(data)).length > 0))
@@ -121,7 +121,7 @@ export async function restoreBackup(options: RestoreOptions): Promise<Restored> 
           mark: await markInPlace(repositoryOf(options), backup, assertDefined(options.at, 'time')),
           losses: [],
         }
-      : await fill(options, partial, isLegacyBackup(backup) ? restoreLegacy : restorePoint, bucket, volumes);
+      : await fill(options, partial, bucket, volumes);
     await writeFile(restoreMarkPath(partial), `${canonicalJson(restored.mark)}\n`, { mode: 0o600 });
     await syncTree(partial);
     await volumes?.finish();
@@ -145,15 +145,12 @@ const repositoryOf = ({ repository, backup }: RestoreOptions): Repository =>
 async function fill(
   options: RestoreOptions,
   folder: string,
-  restore: typeof restorePoint,
   bucket: TargetBucket | undefined,
   volumes: TargetVolumes | undefined,
 ): Promise<Restored> {
-  if ((bucket || options.database) && restore !== restorePoint)
-    throw new BackupError('target', 'a backup in the earlier format can only be restored into a folder');
   using files = new TargetFiles(folder);
   using wanted = openDiskMap<WantedRef>(join(folder, 'wanted.db'));
-  const restored = await restore(options, files, wanted, bucket, volumes);
+  const restored = await restorePoint(options, files, wanted, bucket, volumes);
   const missing = new Set<string>();
   let more = 0;
   for (const [, { row }] of wanted.entries('')) {
@@ -173,14 +170,10 @@ async function restorePoint(
   host?: TargetVolumes,
 ): Promise<Restored> {
   const { backup: path, at, tables, database } = options;
-  if (options.objects !== undefined)
-    throw new BackupError(
-      'target',
-      'this backup has its content: leave out --objects, or name a bucket to fill',
-    );
   const repository = withProgress(repositoryOf(options), options.progress);
   const plan = await planRestore(repository, at);
   const point = plan.target.summary;
+  if (isEarlierSchema(point.schema)) throw new EarlierFormError(`the backup ${path}`);
   const losses = [...plan.damage, ...point.staleClusters.map(staleClusterText)];
   options.chosen?.(point.time, losses);
   using store = openStoreLoader(storePath(files.folder));
@@ -200,6 +193,7 @@ async function restorePoint(
   });
   await appendMissing(files.folder, point.node, events);
   store.finish(point.position);
+  await refuseEarlierFolder(files.folder, `the backup ${path}`);
   await writeFile(nodePath(files.folder), `${point.node}\n`, { mode: 0o600 });
   // `restoreVolumes` reads the manifests of captures.
   await findWanted(

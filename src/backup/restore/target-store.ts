@@ -8,7 +8,7 @@ import { existsSync } from 'node:fs';
 import { readdir, rename, rm } from 'node:fs/promises';
 import { assertDefined } from '../../core/ids.ts';
 import { readJournalFiles } from '../../platform/audit/journal/read-files.ts';
-import { segmentsAmong } from '../../platform/audit/journal/segment-file.ts';
+import { segmentsAmong, VERSION } from '../../platform/audit/journal/segment-file.ts';
 import { SegmentReader } from '../../platform/audit/journal/segment-reader.ts';
 import { hasHead, readHead } from '../../platform/audit/postgres/head.ts';
 import { restoreLog } from '../../platform/audit/postgres/transfer.ts';
@@ -137,8 +137,11 @@ export async function moveJournal(
       );
     const { size: restoredTo } = (await readHead({ database, authenticator })).head;
     // The nodes continue these files, so that they can continue the repository.
-    for (const { first: start, version, previous } of headers) {
-      const [id, value] = [segmentId(start), { version, previous: previous.toString('hex'), restoredTo }];
+    for (const { first: start, previous } of headers) {
+      const [id, value] = [
+        segmentId(start),
+        { version: VERSION, previous: previous.toString('hex'), restoredTo },
+      ];
       await rows.commit(segmentTable.upsert(id, await rows.get(segmentTable, id), value));
     }
     await rm(nodePath(data), { force: true });

@@ -30,7 +30,7 @@ export const blockPath = (sha256: string): string => `volume-blocks/${sha256}`;
 
 export const captureTable = defineTable<Capture>({
   name: 'volume-capture',
-  sinceSchema: 7,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'async',
   isDeciding: false,

@@ -14,7 +14,6 @@ export interface BackupState {
   };
   /** The number of points and snapshots whose content is still being copied. */
   readonly incomplete: number;
-  readonly hasCompleteSnapshot: boolean;
 }
 
 export interface Backup {

@@ -18,7 +18,6 @@ import type { RepositoryAccess } from '../repository/removals.ts';
 import { copyName, rangesName } from '../repository/repository.ts';
 import { blockPath, type Capture, captureTable, Manifest, manifestPath } from '../volumes/capture.ts';
 import { BucketContent } from './bucket-content.ts';
-import type { EarlierRanges } from './earlier-ranges.ts';
 import { type Patiently, patienceOf } from './patience.ts';
 import type { BackupSource } from './source.ts';
 
@@ -51,19 +50,10 @@ export class ContentWriter {
   readonly #ranges: NamedRange[] = [];
   readonly #captures: Capture[] = [];
   readonly #name: string;
-  readonly #earlier: EarlierRanges;
   readonly #lostRows = new Set<string>();
   #lost = 0;
-  #unchecked = 0;
 
-  constructor(
-    repository: RepositoryAccess,
-    source: BackupSource,
-    name: string,
-    isLone: boolean,
-    earlier: EarlierRanges,
-  ) {
-    this.#earlier = earlier;
+  constructor(repository: RepositoryAccess, source: BackupSource, name: string, isLone: boolean) {
     this.#patiently = patienceOf(repository, isLone);
     this.#bucket = source.bucket && new BucketContent(source.bucket, repository, this.#patiently);
     this.#name = name;
@@ -88,12 +78,8 @@ export class ContentWriter {
     // Small objects can be restored from here on, however long the large ones take.
     await this.#flushFiles();
     for (const capture of this.#captures) await this.#copyCapture(capture);
-    const [lost, unchecked] = [this.#lost, this.#unchecked];
-    const summary = {
-      lost,
-      ...(lost > 0 && { lostRows: [...this.#lostRows] }),
-      ...(unchecked > 0 && { unchecked }),
-    };
+    const lost = this.#lost;
+    const summary = { lost, ...(lost > 0 && { lostRows: [...this.#lostRows] }) };
     return (await this.#index.publish(summary, authenticator)).summary;
   }
 
@@ -127,8 +113,7 @@ export class ContentWriter {
   }
 
   #addRef(ref: FileRef, row: string): void {
-    const { range, gmac, sha256 } = ref;
-    if ((gmac ?? sha256) === undefined) this.#unchecked += 1;
+    const { range } = ref;
     const generation = this.#bucket && generationOf(ref);
     if (range === 'whole') this.#files.push({ ref, row, generation });
     else this.#ranges.push({ ref, row, generation, at: range.at, size: range.size });
@@ -140,11 +125,8 @@ export class ContentWriter {
     bytes: Buffer | undefined,
   ): Promise<void> {
     if (bytes?.length !== size || isHole(bytes)) return this.#addLost(path, row);
-    const isIntact = gmac
-      ? new Gmac(gmac).update(bytes).digest() === gmac
-      : await this.#earlier.accepts(path, at, bytes);
-    if (!isIntact) return this.#addLost(path, row);
-    return this.#archive.add(gmac ? ['range', path, at, true] : ['range', path, at], bytes);
+    if (new Gmac(gmac).update(bytes).digest() !== gmac) return this.#addLost(path, row);
+    return this.#archive.add(['range', path, at, true], bytes);
   }
 
   #addLost(path: string, row: string): Promise<void> {

@@ -70,7 +70,6 @@ export class ContinuousBackup implements Backup {
         newest: { time: point.time, staleClusters: point.staleClusters, segment: point.journal.last.first },
       }),
       incomplete: session?.writer.incomplete ?? 0,
-      hasCompleteSnapshot: session?.snapshots().some(({ lost }) => lost === 0) ?? false,
     };
   }
 

@@ -24,7 +24,6 @@ import type { RepositoryAccess } from '../repository/removals.ts';
 import type { Repository } from '../repository/repository.ts';
 import { endName, numberedName, pointName, putFile, snapshotName } from '../repository/repository.ts';
 import { ContentWriter } from './content.ts';
-import { EarlierRanges } from './earlier-ranges.ts';
 import type { BackupSource, Instant } from './source.ts';
 import { closedSegments, writeJournal, writeRows } from './source.ts';
 import { recopySegments, removeStaleSegments, wasRepairedAfter } from './stale-segments.ts';
@@ -83,13 +82,11 @@ export class PointWriter {
   /** Work that may still read files of the data folder. */
   readonly #work = new Set<Promise<unknown>>();
   readonly #cuts = new Set<StoreCut>();
-  readonly #earlier: EarlierRanges;
   #isFirstWrite = true;
 
   constructor(parts: PointWriterParts) {
     this.#parts = parts;
     this.head = parts.head;
-    this.#earlier = new EarlierRanges(parts.repository);
     this.#pending = new Set(this.#headOfThisSeal()?.pending);
   }
 
@@ -367,7 +364,7 @@ export class PointWriter {
 
   async #copyContent(of: string, name: string, rows: Iterable<Row> | AsyncIterable<Row>): Promise<void> {
     const { repository, source, isLone } = this.#parts;
-    const { lost } = await new ContentWriter(repository, source, name, isLone, this.#earlier).write(rows);
+    const { lost } = await new ContentWriter(repository, source, name, isLone).write(rows);
     this.#pending.delete(of);
     if (lost > 0) this.#parts.lost?.();
   }

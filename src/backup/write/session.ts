@@ -5,10 +5,10 @@ import { assertDefined } from '../../core/ids.ts';
 import { printable } from '../../core/printable.ts';
 import type { ClockGuard } from '../../platform/jobs/clock-guard.ts';
 import { isoTime } from '../../platform/service/operator/shapes.ts';
-import { BackupError, ignoreDamage } from '../errors.ts';
+import { BackupError } from '../errors.ts';
 import { getBackup, updateBackup, withoutPointsBefore, withPoint } from '../record.ts';
 import type { RepositoryPlace } from '../repository/access.ts';
-import { type Archive, isOutline, openOutline, openPoint, readRecords } from '../repository/archive.ts';
+import { type Archive, isOutline, openPoint, readRecords } from '../repository/archive.ts';
 import type { Point } from '../repository/point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import type { Repository } from '../repository/repository.ts';
@@ -247,13 +247,6 @@ export async function openSession(
       );
       const record = await getBackup(source.rows, id);
       if (kept === undefined || kept.number <= (record?.value.firstPoint ?? 1)) return;
-      // The copies in a bucket that an earlier seal wrote cannot be read, and so not be compared.
-      if (kept.unchecked && (await openOutline(repository, pointName(first)).catch(ignoreDamage)))
-        throw new BackupError(
-          'damaged',
-          `${kept.unchecked} objects or parts of an earlier version have no checksum, and were copied again after the ` +
-            'rotation of the seal, so nothing is pruned: run lockholm storage check, then lockholm backup prune --now',
-        );
       await prune(kept);
     },
   };

@@ -1,5 +1,6 @@
 /** Reads the journal of a data folder from its files, or through the running node if the journal is in PostgreSQL. */
 
+import { refuseEarlierFolder } from '../../convert/earlier-folder.ts';
 import type { JournalPage, JournalQuery } from '../../log/operations/read-journal.ts';
 import type { JournalEntry } from '../../platform/audit/contract.ts';
 import { eventId } from '../../platform/audit/entry.ts';
@@ -23,7 +24,7 @@ type AskNode = (query: JournalQuery, signal?: AbortSignal) => Promise<JournalPag
 /** Returns the entries in order. Rejects with JournalError or Failure. */
 export async function* readJournal(data: string, options: ReadOptions = {}): AsyncGenerator<JournalEntry> {
   const ask = await findNode(data);
-  if (ask === undefined) return yield* readJournalFiles(journalPath(data), options);
+  if (ask === undefined) return yield* readJournalFiles(await journalFolder(data), options);
   const { from = 0, since, follow } = options;
   let next = yield* readPages(ask, { From: from, ...(since !== undefined && { Since: Math.floor(since) }) });
   while (follow?.aborted === false) {
@@ -36,6 +37,11 @@ export async function* readJournal(data: string, options: ReadOptions = {}): Asy
   }
 }
 
+async function journalFolder(data: string): Promise<string> {
+  await refuseEarlierFolder(data);
+  return journalPath(data);
+}
+
 /** Returns the last `limit` entries that match, in order. It reads backwards until there are `enough`. */
 export async function lastEntries(
   data: string,
@@ -44,7 +50,7 @@ export async function lastEntries(
   enough = limit,
 ): Promise<LastEntries> {
   const ask = await findNode(data);
-  if (ask === undefined) return lastInFiles(journalPath(data), matches, limit, enough);
+  if (ask === undefined) return lastInFiles(await journalFolder(data), matches, limit, enough);
   const { First, Size } = await ask({ From: 0, To: 0 });
   let found: JournalEntry[] = [];
   for (let To = Size; To > First && found.length < enough; To -= WINDOW) {

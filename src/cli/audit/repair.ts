@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, rename } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import type { Command } from 'commander';
+import { refuseEarlierFolder } from '../../convert/earlier-folder.ts';
 import { HOME_REGION } from '../../core/ids.ts';
 import type { JsonObject } from '../../core/json.ts';
 import { TileTree } from '../../core/tlog/tiles.ts';
@@ -49,6 +50,7 @@ export function registerRepair(audit: Command): void {
   addServerOptions(command).action(async (files: readonly string[], { data, json, yes }: Options) => {
     if (!existsSync(journalPath(data)))
       throw new Failure(`${data} has no journal in files. Name the server's data folder with --data.`);
+    await refuseEarlierFolder(data);
     using locks = new DisposableStack();
     for (const name of ['lock', 'front-lock'] as const) locks.defer(await lockDataFolder(data, name));
     const damaged = await findDamaged(data, files);

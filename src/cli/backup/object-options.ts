@@ -22,11 +22,7 @@ export interface ObjectOptions {
 
 export const addObjectOptions = (command: Command): Command =>
   command
-    .option(
-      '--objects <place>',
-      'an unused s3://BUCKET/PREFIX to take the content of objects; for a backup with a manifest.json, your copy of objects/',
-      (given) => (isBucketUrl(given) ? given : parsePath(given)),
-    )
+    .option('--objects <url>', 'an unused s3://BUCKET/PREFIX to take the content of objects')
     .option('--objects-endpoint <url>', 'the address of that bucket’s store')
     .option('--objects-region <name>', 'its Region (default: us-east-1)')
     .option('--objects-ca <file>', 'the certificates in PEM to trust for it', parsePath)
@@ -41,7 +37,7 @@ export function objectBucketOf(options: ObjectOptions): BucketSettings | undefin
     objectsCa,
     objectsCredentials,
   } = options;
-  if (!isBucketUrl(objects) && objectsEndpoint === undefined) return undefined;
+  if (objects === '' && objectsEndpoint === undefined) return undefined;
   if (!isBucketUrl(objects) || objectsEndpoint === undefined || objectsCredentials === undefined)
     throw new Failure(
       'To fill a bucket, give --objects s3://BUCKET/PREFIX, --objects-endpoint and --objects-credentials.',

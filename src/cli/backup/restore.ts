@@ -102,7 +102,6 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
         data,
         tables,
         at,
-        objects: objectBucket ? undefined : objects,
         objectBucket,
         database: postgres?.database,
         inPlace,

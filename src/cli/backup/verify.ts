@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
-import { checkBackup, isLegacyBackup } from '../../backup/legacy/check.ts';
 import { folderRepository } from '../../backup/repository/folder.ts';
 import type { Verified } from '../../backup/verify.ts';
 import { verifyRepository, withProgress } from '../../backup/verify.ts';
 import { verifyBucket, verifyCiphertext } from '../../backup/verify-bucket.ts';
+import { refuseEarlierBackup } from '../../convert/earlier-folder.ts';
 import { printable } from '../../core/printable.ts';
 import { isBucketUrl } from '../../platform/bucket/settings.ts';
 import { isoTime } from '../../platform/service/operator/shapes.ts';
@@ -92,22 +92,7 @@ function showCiphertext(
     ]);
 }
 
-const verifyFolder = (folder: string, progress: (bytes: number) => void): Promise<Verified> =>
-  isLegacyBackup(folder)
-    ? verifyLegacy(folder, progress)
-    : verifyRepository(withProgress(folderRepository(folder), progress));
-
-async function verifyLegacy(folder: string, progress: (bytes: number) => void): Promise<Verified> {
-  const {
-    manifest: { created, objects },
-    damagedHsmBackups,
-  } = await checkBackup(folder, progress);
-  return {
-    points: 1,
-    from: created,
-    to: created,
-    losses: [],
-    damage: damagedHsmBackups.map((path) => `${path} is missing or damaged`),
-    notices: objects ? ['This backup has no content of objects: keep your copy of objects/ with it.'] : [],
-  };
+async function verifyFolder(folder: string, progress: (bytes: number) => void): Promise<Verified> {
+  refuseEarlierBackup(folder);
+  return verifyRepository(withProgress(folderRepository(folder), progress));
 }

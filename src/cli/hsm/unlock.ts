@@ -15,7 +15,6 @@ import { HSM_UNLOCK_CODE } from './variables.ts';
 
 interface Options extends Selection {
   readonly unlockCodeFile?: string;
-  readonly oldBackup?: boolean;
 }
 
 export function registerUnlock(hsm: Command): void {
@@ -32,10 +31,6 @@ export function registerUnlock(hsm: Command): void {
       '--identity [fingerprint]',
       'for an HSM that is restored from a backup, and has no certificate until then: trust this identity instead (default: prompt)',
       fingerprint,
-    )
-    .option(
-      '--old-backup',
-      'with --identity: also open a backup of format 1, which has no proof of what its key decrypts',
     );
   setAnswerAction(
     addHsmOptions(command),
@@ -73,7 +68,7 @@ async function unlockAll(options: Options): Promise<Answer> {
     question: 'Unlock code',
     twice: false,
   });
-  const { done, failures } = await withEachHsm(options, (hsm) => unlockOne(hsm, code, options));
+  const { done, failures } = await withEachHsm(options, (hsm) => unlockOne(hsm, code));
   const lines = done.map(lineOf);
   if (failures.length > 0)
     throw new Failure(
@@ -95,20 +90,14 @@ const advices: Partial<Record<HsmErrorCode, string>> = {
   untrusted:
     'It got neither the code nor a key. Its files were altered or rolled back, or it is being impersonated: put them back as ' +
     'they were, or delete this HSM and create another one.',
-  refused: 'If you know where the backup comes from, add --old-backup.',
 };
 
-async function unlockOne(
-  { connection, where }: ConnectedHsm,
-  code: string,
-  { oldBackup = false }: Options,
-): Promise<Opened> {
+async function unlockOne({ connection, where }: ConnectedHsm, code: string): Promise<Opened> {
   const { hsmId, state } = await connection.call('info', {});
   if (hsmStates[state] === 'active') return { 'hsm-id': hsmId, 'was-locked': false };
   try {
     await unlock(connection, code, {
       seen: await lastSeenGeneration(connection.peer.hsmId),
-      acceptUnproven: oldBackup,
     });
   } catch (error) {
     const advice = error instanceof HsmError ? advices[error.code] : undefined;

@@ -47,15 +47,10 @@ async function waitForCheck(data: string): Promise<StorageCheckDescription> {
   }
 }
 
-function show({ Done, Unread, Damaged, Problems, Failure: failure }: StorageCheckDescription): void {
+function show({ Done, Damaged, Problems, Failure: failure }: StorageCheckDescription): void {
   print(
     `${Done.Objects} objects were checked (${readableSize(Done.Bytes)}). Parts of incomplete uploads are not checked.`,
   );
-  if (Unread > 0)
-    print(
-      `${Unread} of them have no checksum, and are under KMS or customer-provided keys, which this check does not use: their files are ` +
-        'there, with a valid header and a plausible size. Other damage shows only when they are read.',
-    );
   if (Damaged === 0) {
     if (failure === undefined) print('No damage was found.');
     return;

@@ -38,7 +38,6 @@ interface CallersParts {
   readonly accountNames: ReadonlyMap<string, string>;
   readonly backups: readonly KnownBackup[];
   readonly credentials: readonly Credentials[];
-  readonly policiesBindRoot: boolean;
   readonly hasLostDeclarations: boolean;
 }
 
@@ -132,10 +131,10 @@ export class Callers {
     const { disk, relatives = [] } = question;
     if (disk && (record === undefined || record.manager === 'AWS'))
       return relativeGates(disk, disksUnder(key, relatives));
-    const { sources, policiesBindRoot } = this.#parts;
+    const { sources } = this.#parts;
     const { subject, bucketKeys = [], earlier = [] } = question;
     const isDefault = record?.manager === 'AWS' && bucketKeys[0]?.account === record.account;
-    if (record !== undefined && !isDefault) return [await keyGate(sources.rows, record, policiesBindRoot)];
+    if (record !== undefined && !isDefault) return [await keyGate(sources.rows, record)];
     const gates = await Array.fromAsync(bucketKeys, ({ bucket }) => {
       const prefix = `${bucketName(bucket.id)}/`;
       const isOne = 'object' in subject && subject.object.startsWith(prefix);
@@ -268,13 +267,13 @@ export class Callers {
 
   /** Returns notes on the recorded reads of the subject's keys and buckets. */
   async readNotes({ bucketKeys = [], keys, subject }: Question): Promise<readonly string[]> {
-    const { sources, reach, policiesBindRoot, proxies } = this.#parts;
+    const { sources, reach, proxies } = this.#parts;
     const resources = new Map<string, Omit<ReadResource, 'arn'>>();
     for (const { nameInFacts, record } of keys)
       if (record)
         resources.set(nameInFacts, {
           ...record,
-          loadGate: () => keyGate(sources.rows, record, policiesBindRoot),
+          loadGate: () => keyGate(sources.rows, record),
         });
     for (const { bucket } of bucketKeys)
       resources.set(bucketArn(bucket.id), {

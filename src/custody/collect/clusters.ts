@@ -349,7 +349,7 @@ function filesOf(backup: BackupRecord, { start }: ClusterRecord, isCopied: boole
     host: hostOf(machine),
     onDataDisk: true,
     // A pending backup gets the cluster's current mode. If an older backup has no recorded mode, assume the worst.
-    sealOpens: content === undefined ? start === 'unattended' : (content.hostOpens ?? true),
+    sealOpens: content === undefined ? start === 'unattended' : content.hostOpens,
   }));
 }
 

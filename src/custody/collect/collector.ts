@@ -4,7 +4,6 @@ import type { AccountId } from '../../core/ids.ts';
 import type { DeclarationsEntry } from '../../platform/audit/declaration-entries.ts';
 import type { KeyOutputs } from '../../platform/audit/views/key-outputs.ts';
 import { listAccounts } from '../../platform/auth/accounts.ts';
-import { openEnforcement } from '../../platform/auth/enforcement.ts';
 import { getRules, type RulesRecord } from '../../platform/service/custodians/rules.ts';
 import type { Disk } from '../../services/ec2/index.ts';
 import { recorded, toIsoTime, withBasis } from '../basis.ts';
@@ -170,7 +169,6 @@ export class Collector {
         backups,
         credentials: [...credentials, ...proxies.credentials],
         reach: reach ?? (await Reach.open(sources)),
-        policiesBindRoot: (await openEnforcement(rows)).isOn,
         hasLostDeclarations: lostDeclarations.length > 0,
       }),
     };

@@ -58,13 +58,8 @@ const usages: Readonly<Record<string, KeyUsageType>> = {
   'kms:Decapsulate': 'ENCAPSULATE_DECAPSULATE',
 };
 
-/** `bindsRoot` is whether policies apply to root users. `action` replaces the actions that read. */
-export async function keyGate(
-  rows: Rows,
-  key: KeyRecord,
-  bindsRoot: boolean,
-  action?: string,
-): Promise<Gate> {
+/** `action` replaces the actions that read. */
+export async function keyGate(rows: Rows, key: KeyRecord, action?: string): Promise<Gate> {
   const resource = arnOf(key);
   const reads = actionsWith('reads', 'kms:').filter((each) => (usages[each] ?? key.usage) === key.usage);
   const grants = key.grants
@@ -81,7 +76,6 @@ export async function keyGate(
     policy: key.policy,
     grants: Map.groupBy(grants, ({ grantee }) => grantee.split(':', 1)[0] ?? ''),
     keys: fixedKeyValues(key),
-    admitsOwner: !bindsRoot,
   };
 }
 

@@ -262,5 +262,5 @@ export function hsmKeyHistory(cluster: ClusterRecord, { origin, ...left }: Expor
 }
 
 /** Returns the subject name of an HSM key, such as `cluster-abc/0x0123456789abcdef`. */
-export const hsmKeySubject = (cluster: string, { handle, lineage }: HsmExportRecord): string =>
-  `${cluster}/${handle === undefined ? lineage : `0x${handle}`}`;
+export const hsmKeySubject = (cluster: string, { handle }: HsmExportRecord): string =>
+  `${cluster}/0x${handle}`;

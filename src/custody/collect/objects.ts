@@ -10,7 +10,6 @@ import {
   bucketTable,
   contentTables,
   type EarlierKey,
-  earlierKeysOf,
   getBucket,
   getObject,
   isMarker,
@@ -64,9 +63,7 @@ export async function contentsOf(rows: Rows, bucket: string, object?: string): P
   };
   // Read uploads first, so that one that is completed in the meantime is found as an object.
   const uploads = object === undefined ? await uploadsIn(rows, found, remember) : [];
-  const counted = await countVersions(rows, versions, bucket, account, (row) =>
-    remember(earlierKeysOf(row, Infinity)),
-  );
+  const counted = await countVersions(rows, versions, bucket, account, (row) => remember(row.earlier));
   const under = [...new Map([...uploads, ...counted].map((each) => [each.material, each])).values()];
   if (object !== undefined && under.length === 0) return undefined;
   return { account, bucketKey, under, ...(await resolveHistory(rows, history.values(), account)) };

@@ -1,7 +1,6 @@
 /** Asks the graph of principals about one action. */
 import { ServiceError } from '../../core/errors.ts';
 import { parseKeyId } from '../../core/ids.ts';
-import { openEnforcement } from '../../platform/auth/enforcement.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { findNamedKey } from '../../services/kms/index.ts';
 import { getBucket, isBucketName } from '../../services/s3/index.ts';
@@ -33,7 +32,7 @@ export async function whoCan(sources: Sources, action: string, name: string): Pr
 async function findGate(rows: Rows, action: string, name: string): Promise<Gate> {
   if (action.startsWith('kms:')) {
     const { value } = await findNamedKey(await fullKeyName(rows, name), { rows });
-    return keyGate(rows, value, (await openEnforcement(rows)).isOn, action);
+    return keyGate(rows, value, action);
   }
   if (!action.startsWith('s3:')) {
     const { disk } = await findSubject(rows, name);

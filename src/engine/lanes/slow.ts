@@ -78,7 +78,6 @@ export function slowLane(
     sealRules: ({ serial }) => domain.proposeRulesSerial(serial),
     beginSealRotation: ({ generation }) => domain.proposeSealRotation(generation),
     retireRowKey: () => domain.proposeRowKeyRetirement(),
-    sealRowLog: () => domain.proposeRowLog(),
     describeDomain() {
       const { epoch, keys, current, isDev, rulesSerial = 0, sealGeneration = 1, formerRowKey } = domain.state;
       const domainKeys = [...keys.values()].map(({ id, created }) => ({ id, created }));

@@ -254,8 +254,6 @@ export const messages = {
   beginSealRotation: define(37, 'slow', struct({ generation: u32 }), struct({ blob: bytes, epoch: u64 })),
   /** Proposes a state without the former row key. */
   retireRowKey: define(38, 'slow', empty, struct({ blob: bytes, epoch: u64 })),
-  /** Proposes a state which says that the journal records the states of rows. */
-  sealRowLog: define(39, 'slow', empty, struct({ blob: bytes, epoch: u64 })),
   /** Returns the metadata of the domain state. Times are milliseconds since the epoch. */
   describeDomain: define(
     34,

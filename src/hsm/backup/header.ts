@@ -3,6 +3,7 @@
  * header to open its key, and the MAC proves that the key belongs to this backup.
  */
 import { createHmac, type KeyObject, timingSafeEqual } from 'node:crypto';
+import { earlierFormMessage } from '../../core/earlier-form.ts';
 import { derive, kdfLabel } from '../../core/kdf.ts';
 import {
   bytes,
@@ -18,7 +19,6 @@ import {
 import { HsmError } from '../protocol/errors.ts';
 
 const MAGIC = Buffer.from('LKHSMBK1');
-/** Version 1 had no MAC. */
 const VERSION = 2;
 const macLabel = kdfLabel('lockholm/hsm-backup/1', 0);
 const header = struct({
@@ -30,8 +30,7 @@ const header = struct({
 type Signed = FieldType<typeof header>;
 
 export interface BackupHeader extends Signed {
-  /** Undefined in a backup of version 1. */
-  readonly mac: Buffer | undefined;
+  readonly mac: Buffer;
 }
 
 /** Encodes a header in the current version, with a MAC under a key derived from the backup's `key`. */
@@ -52,8 +51,9 @@ export function readBackupHeader<T>(
     if (!blob.subarray(0, MAGIC.length).equals(MAGIC)) throw new FrameError('no backup');
     const reader = new Reader(blob, MAGIC.length);
     const signed = header.read(reader);
-    if (signed.version < 1 || signed.version > VERSION) throw new FrameError('another version');
-    const mac = signed.version === 1 ? undefined : Buffer.from(bytes.read(reader));
+    if (signed.version === 1) throw new HsmError('refused', earlierFormMessage('this backup of an HSM'));
+    if (signed.version !== VERSION) throw new FrameError('another version');
+    const mac = Buffer.from(bytes.read(reader));
     const read = { header: { ...signed, mac }, rest: rest(reader) };
     reader.end();
     return read;
@@ -66,7 +66,7 @@ export function readBackupHeader<T>(
 /** Whether the header belongs to a backup under this key. */
 export function isHeaderAuthentic({ mac, ...signed }: BackupHeader, key: KeyObject): boolean {
   const expected = macOf(signed, key);
-  return mac?.length === expected.length && timingSafeEqual(mac, expected);
+  return mac.length === expected.length && timingSafeEqual(mac, expected);
 }
 
 function macOf(signed: Signed, backupKey: KeyObject): Buffer {

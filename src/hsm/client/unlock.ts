@@ -16,8 +16,6 @@ import type { HsmPeer } from './trust.ts';
 export interface UnlockOptions {
   /** Generation of the store that this client last saw at the HSM. An older one is refused. */
   readonly seen?: number;
-  /** Also restore a backup in format 1, which has no MAC to prove that the wrapped key belongs to it. */
-  readonly acceptUnproven?: boolean;
 }
 
 /** An HSM whose store has outdated credentials rewrites it once, and then needs another attempt. */
@@ -25,8 +23,7 @@ const TRIES = 3;
 
 /**
  * Unwraps the HSM's key with the unlock code and sends it to the HSM. Rejects with the HSM's errors, or with
- * `wrong-credential` for a wrong code, `untrusted` for another HSM's store or backup, and `refused` for a backup in
- * format 1.
+ * `wrong-credential` for a wrong code, and `untrusted` for another HSM's store or backup.
  */
 export async function unlock(
   connection: HsmConnection,
@@ -72,10 +69,10 @@ function openLocked(
   locked: Buffer,
   unlockKey: KeyObject,
   peer: Pick<HsmPeer, 'hsmId' | 'clusterId'>,
-  { seen = 0, acceptUnproven = false }: UnlockOptions,
+  { seen = 0 }: UnlockOptions,
 ): KeyObject {
   // An HSM without a certificate has no store yet, and restores a backup.
-  if (peer.hsmId === '') return openHeader(locked, unlockKey, acceptUnproven);
+  if (peer.hsmId === '') return openHeader(locked, unlockKey);
   const block = readSuperblock(locked);
   if (block === undefined) throw untrusted('it did not send the store of an HSM');
   if (block.hsmId !== peer.hsmId || block.clusterId !== peer.clusterId)
@@ -90,13 +87,9 @@ function openLocked(
   return key;
 }
 
-function openHeader(locked: Buffer, unlockKey: KeyObject, acceptUnproven: boolean): KeyObject {
+function openHeader(locked: Buffer, unlockKey: KeyObject): KeyObject {
   const header = headerIn(locked);
   const key = openAny(header.wraps, unlockKey);
-  if (header.mac === undefined) {
-    if (acceptUnproven) return key;
-    throw new HsmError('refused', 'its backup has format 1, which cannot prove what the key in it opens');
-  }
   if (!isHeaderAuthentic(header, key)) throw untrusted('the key in its backup belongs to other data');
   return key;
 }

@@ -74,7 +74,7 @@ export function lockedParts(backup: SealedBackup | undefined, facts: Superblock 
 
 /**
  * Whether the key belongs to the backup being restored, or else to the store. Unauthenticated clients can trigger this
- * check, so it costs only one MAC. A version 1 backup has no MAC: any key passes, and a wrong one fails at decryption.
+ * check, so it costs only one MAC.
  */
 export function isKeyOf(
   backup: SealedBackup | undefined,
@@ -82,5 +82,5 @@ export function isKeyOf(
   key: KeyObject,
 ): boolean {
   if (backup === undefined) return facts !== undefined && isAuthentic(facts, key);
-  return backup.header.mac === undefined || isHeaderAuthentic(backup.header, key);
+  return isHeaderAuthentic(backup.header, key);
 }

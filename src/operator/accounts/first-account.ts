@@ -6,12 +6,12 @@
 
 import { rename } from 'node:fs/promises';
 import { join } from 'node:path';
+import { markSearched, newStoreMark } from '../../convert/earlier-rows.ts';
 import { FIRST_ACCOUNT, type Region, rootArn } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
 import { accessKeyTable, type NewAccessKey, newRootAccessKey } from '../../platform/auth/access-keys.ts';
 import { accountTable, getAccount, newAccount } from '../../platform/auth/accounts.ts';
-import { enforcementFrom } from '../../platform/auth/enforcement.ts';
 import { ignoreConflict } from '../../platform/database/conflict.ts';
 import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import { joinChanges, settingTable } from '../../platform/database/table.ts';
@@ -48,6 +48,7 @@ const ROW_ID = 'first-access-key';
 /** Creates the first account if needed, and updates the files for AWS clients. Call it once the server listens. */
 export async function prepareClients(parts: FirstStartParts): Promise<void> {
   const { rows, data } = parts;
+  await markSearched(rows);
   const first = await rows.get(firstKeyTable, ROW_ID);
   // With custodians, a removed or rolled-back row must not yield a new root access key.
   if (first?.value.written || (await getRules(rows)) !== undefined) return keepClientConfig(parts);
@@ -59,10 +60,11 @@ export async function prepareClients(parts: FirstStartParts): Promise<void> {
 
 /** Creates the first account of several nodes. It has no access key, because a node's disk is no place for one. */
 export async function ensureFirstAccount(rows: Rows, events: EventParts): Promise<void> {
+  await markSearched(rows);
   if ((await getAccount(rows, FIRST_ACCOUNT)) !== undefined || (await getRules(rows)) !== undefined) return;
   const created = events.clock.now();
   const account = accountTable.insert(FIRST_ACCOUNT, { id: FIRST_ACCOUNT, name: ACCOUNT_NAME, created });
-  const change = joinChanges(account, enforcementFrom(created));
+  const change = joinChanges(account, newStoreMark(created));
   const event = encodeServerEvent(events, 'CreateAccount', { accountId: FIRST_ACCOUNT }, [
     rootArn(FIRST_ACCOUNT),
   ]);
@@ -79,8 +81,8 @@ async function createFirstAccount(parts: FirstStartParts): Promise<void> {
     FIRST_ACCOUNT,
     ACCOUNT_NAME,
   );
-  const enforcement = enforcementFrom(parts.events.clock.now());
-  await commit(parts, 'CreateAccount', accessKey, undefined, joinChanges(change, enforcement));
+  const mark = newStoreMark(parts.events.clock.now());
+  await commit(parts, 'CreateAccount', accessKey, undefined, joinChanges(change, mark));
 }
 
 /** Replaces a key whose secret was lost before it was written. */

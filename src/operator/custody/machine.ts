@@ -105,7 +105,7 @@ export async function copiedHsmBackups(rows: Rows): Promise<ReadonlySet<string>>
   } of scanAll(rows, hsmBackupTable, '')) {
     const overlaps = (backup: BackupRecord) =>
       elsewhere === undefined && created <= (backup.completed ?? Infinity) && deletion >= backup.created;
-    if (existing.some((backup) => backup.holds?.hsmBackups?.includes(id) ?? overlaps(backup))) copied.add(id);
+    if (existing.some(overlaps)) copied.add(id);
   }
   return copied;
 }

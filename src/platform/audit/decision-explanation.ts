@@ -13,7 +13,7 @@ export interface DecisionExplanation {
   readonly Principal?: string;
   readonly PrincipalId?: string;
   readonly Event: string;
-  /** `fixed`: no decision is recorded, for example because a fixed rule applied or an older version wrote the event. */
+  /** `fixed`: no decision is recorded, for example because a fixed rule applied. */
   readonly Outcome: 'allowed' | 'refused' | 'fixed';
   readonly Action?: string;
   readonly Resource?: string;

@@ -36,7 +36,7 @@ export interface TreeRecord {
 export type DigestChains = Readonly<Record<string, readonly [to: number, leaf: string]>>;
 
 const common = {
-  sinceSchema: 8,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'async',
   isDeciding: false,

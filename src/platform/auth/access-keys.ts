@@ -33,7 +33,7 @@ export interface AccessKey {
 
 export const accessKeyTable = defineTable<AccessKey>({
   name: 'access-key',
-  sinceSchema: 1,
+  sinceSchema: 9,
   secret: 'access-key-secret',
   backup: 'sync',
   isDeciding: true,

@@ -24,7 +24,7 @@ export interface Account {
 
 export const accountTable = defineTable<Account>({
   name: 'account',
-  sinceSchema: 1,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

@@ -1,7 +1,6 @@
 /**
- * Decides whether a call may act on its targets. `ownerAuthorizer` is the fixed rule for operator commands, for
- * Lockholm's own calls, and for root users in data folders that do not enforce policies yet. All other calls are
- * decided by policy-authorizer.ts.
+ * Decides whether a call may act on its targets. `ownerAuthorizer` is the fixed rule for operator commands and for
+ * Lockholm's own calls. All other calls are decided by policy-authorizer.ts.
  */
 import type { Call, Target } from '../../core/call.ts';
 import { accessDenied, deniedOrMissing } from '../../core/errors.ts';

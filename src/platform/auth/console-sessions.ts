@@ -46,7 +46,7 @@ export interface ConsoleKey extends KeyRow {
 /** Links and sessions: `<account>/<hash of the key's id>`. */
 export const consoleKeyTable = defineTable<KeyRow>({
   name: 'console-key',
-  sinceSchema: 8,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'never',
   isDeciding: false,

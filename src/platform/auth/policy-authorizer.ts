@@ -27,19 +27,12 @@ type ResourceAttachment = 'key' | 'trust' | 'resource';
 
 const policyCache = () => new LruCache<CompiledPolicy>({ bytes: 64 * MIB, sizeOf: compiledSize });
 
-export interface PolicyAuthorizerParts {
-  readonly rows: Rows;
-  /** Whether policies also apply to root users. In older data folders the operator must opt in (enforcement.ts). */
-  readonly bindsRoot: () => boolean;
-}
-
 /**
  * Evaluates policies, and records the deciding statements for the journal. Grants are looked up only after an implicit
  * deny, so they never override an explicit one.
  */
 export class PolicyAuthorizer implements Authorizer {
   readonly #permissions: CallerPermissions;
-  readonly #bindsRoot: () => boolean;
   /**
    * Keyed by text, since most keys of an account have the same policy. Each type has its own cache: a statement without
    * a Resource applies in a trust policy, but not in a key policy.
@@ -47,9 +40,8 @@ export class PolicyAuthorizer implements Authorizer {
   readonly #resourcePolicies = { key: policyCache(), trust: policyCache(), resource: policyCache() };
   readonly #principals = new WeakMap<Caller, Principal>();
 
-  constructor({ rows, bindsRoot }: PolicyAuthorizerParts) {
+  constructor(rows: Rows) {
     this.#permissions = new CallerPermissions(rows);
-    this.#bindsRoot = bindsRoot;
   }
 
   authorize(call: Call<never>, target: Target): void | Promise<void> {
@@ -57,8 +49,6 @@ export class PolicyAuthorizer implements Authorizer {
     if (target.needsNoPermission) return;
     // A service that acts on behalf of a resource (`sourceArn`) is not exempt: it needs a policy or grant, as on AWS.
     if (caller.type === 'Operator' || (caller.type === 'AWSService' && caller.sourceArn === undefined))
-      return ownerAuthorizer.authorize(call, target);
-    if (caller.type === 'Root' && !this.#bindsRoot() && !target.bindsRoot)
       return ownerAuthorizer.authorize(call, target);
     const permissions = this.#permissions.get(caller);
     if (permissions instanceof Promise) return permissions.then((later) => this.#decide(call, target, later));

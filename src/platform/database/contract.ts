@@ -185,10 +185,18 @@ export interface Store {
 
 /**
  * `conflict`: a condition does not hold. `full`: the disk or quota is exhausted. `corrupt`: the files are damaged.
- * `newer-schema`: a newer Lockholm wrote the store. `pruned`: see `changes`. `unavailable`: anything else; the change
+ * `earlier-schema`, `newer-schema`: a Lockholm whose schema this one does not read wrote the store.
+ * `pruned`: see `changes`. `unavailable`: anything else; the change
  * may or may not have been applied, so reread the outbox and the rows.
  */
-export type StoreErrorCode = 'conflict' | 'full' | 'corrupt' | 'newer-schema' | 'pruned' | 'unavailable';
+export type StoreErrorCode =
+  | 'conflict'
+  | 'full'
+  | 'corrupt'
+  | 'earlier-schema'
+  | 'newer-schema'
+  | 'pruned'
+  | 'unavailable';
 
 /** A store failure, with a code that is the same for every database. */
 export class StoreError extends CodedError<StoreErrorCode> {

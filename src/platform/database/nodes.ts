@@ -9,8 +9,8 @@ import { defineTable } from './table.ts';
 export interface NodeFacts {
   readonly release: string;
   readonly host: string;
-  /** Its data folder. Absent if an earlier release wrote the row. */
-  readonly folder?: string;
+  /** Its data folder. */
+  readonly folder: string;
   /** Whether other machines can call it without TLS. */
   readonly isPlainHttp: boolean;
   /** Present while it runs the jobs. */
@@ -29,7 +29,7 @@ export interface NodeRecord extends NodeFacts {
 
 /** The properties of a table that describes the running nodes, and that no backup has. */
 export const ofRunningNodes = {
-  sinceSchema: 8,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'never',
   isDeciding: false,
@@ -55,9 +55,7 @@ export const isAlive = ({ seen }: NodeRecord, now: number): boolean => now - see
 
 /** Whether a node has started in the place of this one since its last heartbeat. A data folder has one node at a time. */
 export const isReplaced = ({ host, folder, seen }: NodeRecord, all: readonly Stored<NodeRecord>[]): boolean =>
-  all.some(
-    ({ value }) => value.started > seen && value.host === host && (!folder || value.folder === folder),
-  );
+  all.some(({ value }) => value.started > seen && value.host === host && value.folder === folder);
 
 export const listNodes = (rows: Rows): Promise<readonly Stored<NodeRecord>[]> =>
   Array.fromAsync(scanAll(rows, nodeTable, ''));

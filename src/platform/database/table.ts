@@ -127,7 +127,7 @@ export const defineIndex = <Row extends object>(definition: IndexDefinition<Row>
 export const untypedTable = (name: TableName): Table<object> =>
   defineTable({
     name,
-    sinceSchema: 1,
+    sinceSchema: 9,
     secret: 'none',
     backup: 'sync',
     isDeciding: false,

@@ -29,7 +29,7 @@ export interface JobRecord extends JobRequest {
 /** Durable background jobs and timers. */
 export const jobTable = defineTable<JobRecord>({
   name: 'job',
-  sinceSchema: 1,
+  sinceSchema: 9,
   secret: 'none',
   // A job can be all that a call commits, as for a rotation of the domain key.
   backup: 'sync',

@@ -4,6 +4,7 @@
  * its event (docs/formats/domain-state.md).
  */
 
+import { EarlierFormError } from '../../core/earlier-form.ts';
 import { TaskQueue } from '../../core/task-queue.ts';
 import type { Lane } from '../../engine/protocol/ipc.ts';
 import { type Engine, EngineError, type ReplyOf } from '../../engine/protocol/messages.ts';
@@ -54,8 +55,6 @@ export interface DomainFacts extends StoredState {
   readonly rulesSerial: number;
   readonly sealGeneration: number;
   readonly hasFormerRowKey: boolean;
-  /** Whether the journal records the state of every deciding row. */
-  readonly hasRowLog: boolean;
 }
 export type StateReason =
   | 'created'
@@ -66,7 +65,6 @@ export type StateReason =
   | 'rules-changed'
   | 'seal-rotated'
   | 'row-key-retired'
-  | 'rows-logged'
   | 'found'
   | 'confirmed';
 
@@ -123,8 +121,8 @@ export class Domain {
     this.#rows = rows;
     if (recorded.epoch === 0 && !restored) await this.#recordFirst(rows);
     else await this.#compare(recorded, restored);
-    // A backup may hold a session key that was revoked later, and the states of older releases hold none.
-    if (restored || this.inForce.sessionKeys.length === 0) await this.revokeSessions();
+    // A backup may hold a session key that was revoked later.
+    if (restored) await this.revokeSessions();
     await this.#checkpoint();
     await this.#saveEpoch();
     this.#checkpointTimer = setInterval(() => void this.#checkpointIfDue(), CHECKPOINT_POLL_MS).unref();
@@ -197,15 +195,6 @@ export class Domain {
       if (serial <= this.inForce.rulesSerial) return this.inForce;
       const { blob, epoch } = await this.#parts.engine.call('sealRules', { serial });
       return this.#change('rules-changed', { blob: Buffer.from(blob), epoch });
-    });
-  }
-
-  /** Seals that the journal knows all deciding rows, so that no later start trusts the rows that it finds. */
-  sealRowLog(): Promise<DomainFacts> {
-    return this.#changes.run(async () => {
-      if (this.inForce.hasRowLog) return this.inForce;
-      const { blob, epoch } = await this.#parts.engine.call('sealRowLog', {});
-      return this.#change('rows-logged', { blob: Buffer.from(blob), epoch });
     });
   }
 
@@ -320,8 +309,12 @@ export class Domain {
   async #open(stored: StoredState): Promise<DomainFacts> {
     const { engine } = this.#parts;
     await this.#loadIntoEngine(stored);
-    const { epoch, domainKeys, currentDomainKey, dev, ...facts } = await engine.call('describeDomain', {});
+    const { epoch, domainKeys, currentDomainKey, dev, hasRowLog, ...facts } = await engine.call(
+      'describeDomain',
+      {},
+    );
     if (epoch !== stored.epoch) throw alteredState(stored.epoch, epoch);
+    if (!hasRowLog) throw new EarlierFormError('the domain state in the database');
     return {
       ...stored,
       currentKey: currentDomainKey,

@@ -59,13 +59,6 @@ export const rulesRolledBack = (): DomainError =>
       `to the database. ${RESTORE}`,
   );
 
-export const stateBeforeUpdate = (): DomainError =>
-  new DomainError(
-    'stale',
-    'the domain state is from before the update from 0.2, but other rows are from after it: it was put back. Find out ' +
-      `who can write to the database. ${RESTORE}`,
-  );
-
 export const JOURNAL_LOST =
   'the journal is empty but the database is not new: its events are lost, and a rollback of the database ' +
   'could not be detected at this start. If you have the journal files, stop the server and put them back; ' +

@@ -18,7 +18,6 @@ import { addressMatcher, clientOf } from '../../platform/api/http/trusted-proxie
 import { JournalBudget } from '../../platform/api/journal-budget.ts';
 import { Pipeline } from '../../platform/api/pipeline.ts';
 import { accountTable } from '../../platform/auth/accounts.ts';
-import { openEnforcement } from '../../platform/auth/enforcement.ts';
 import { PolicyAuthorizer } from '../../platform/auth/policy-authorizer.ts';
 import { CatchUp } from '../../platform/database/catch-up.ts';
 import { StoreError } from '../../platform/database/contract.ts';
@@ -81,8 +80,7 @@ export async function startServices(
   // The journal was opened with the given retention, before the approved or shared one was known.
   storage.retention.isPaused = () =>
     suspension.isAnySuspended() || live.own.journalRetentionDays !== live.current.journalRetentionDays;
-  const enforcement = await openEnforcement(rows, rows);
-  const authorizer = suspension.guard(new PolicyAuthorizer({ rows, bindsRoot: () => enforcement.isOn }));
+  const authorizer = suspension.guard(new PolicyAuthorizer(rows));
   // Removals wait for the backup to start, because the last run may have left content to copy.
   const removals = Promise.withResolvers<() => Promise<boolean>>();
 

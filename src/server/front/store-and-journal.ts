@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
 import { NodeCommits } from '../../backup/nodes/node-commits.ts';
 import { CommitTracker } from '../../backup/write/commit-tracker.ts';
+import { refuseEarlierRows } from '../../convert/earlier-rows.ts';
 import type { Clock } from '../../core/clock.ts';
 import { assertDefined, HOME_REGION } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
@@ -52,6 +53,7 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
   const database = closing.adopt(postgres ?? (await openSqliteStore(storePath(data))), (open) =>
     open.close(),
   );
+  await refuseEarlierRows(database, 'the database');
   await waitForRestore(postgres, settings, log);
   const node = postgres === undefined ? await nodeName(data) : newNodeName();
   const home = { account: OPERATOR_ACCOUNT, region: HOME_REGION };

@@ -51,7 +51,6 @@ export async function unseal(
   logTruncation(audit, log);
   // A backup is taken while the server runs, so a restored folder always needs recovery.
   if (restore === undefined) logRecovery(recovery, log);
-  if (!domain.inForce.hasRowLog) freshRows.mode = 'trusting';
   await freshRows.open(authenticator, restore !== undefined);
   if (postgres !== undefined) {
     const report = (error: Error) =>
@@ -61,7 +60,7 @@ export async function unseal(
   }
   const declarations = closing.adopt(await audit.openDeclarations(rows), (open) => open.close());
   await domain.start(rows, restore !== undefined);
-  await checkRowsAtStart(opening, freshRows, domain, rows, restore !== undefined);
+  await checkRowsAtStart(freshRows, rows, restore !== undefined);
   const ownRoots =
     settings.attestationRoots === null ? undefined : await readFile(settings.attestationRoots, 'utf8');
   const sharedSettings = postgres && (await SharedSettings.open(live, rows, ownRoots, log));

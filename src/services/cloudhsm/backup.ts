@@ -17,12 +17,12 @@ export interface BackupContent {
   /** Hexadecimal. */
   readonly sha256: string;
   readonly keys: number;
-  /** When the files were written, in milliseconds since the epoch; absent in rows of earlier versions. */
+  /** When the files were written, in milliseconds since the epoch. Absent in the image for a server's backup. */
   readonly completed?: number;
-  /** Whether the server's seal opens the backup, because the HSM was unattended; absent in rows of earlier versions. */
-  readonly hostOpens?: boolean;
-  /** The number of changes of each HSM in the backup, by HSM id; absent in rows of earlier versions. */
-  readonly changes?: Readonly<Record<string, number>>;
+  /** Whether the server's seal opens the backup, because the HSM was unattended. */
+  readonly hostOpens: boolean;
+  /** The number of changes of each HSM in the backup, by HSM id. */
+  readonly changes: Readonly<Record<string, number>>;
 }
 
 /** The backup that CopyBackupToRegion copied, in the same account. */
@@ -78,7 +78,7 @@ export interface BackupRecord extends AccountRegion {
 /** Backups of HSM clusters: `<account>/<region>/<backup id>`. */
 export const hsmBackupTable = defineTable<BackupRecord>({
   name: 'hsm-backup',
-  sinceSchema: 1,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

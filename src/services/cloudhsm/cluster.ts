@@ -118,7 +118,7 @@ export interface ClusterRecord extends AccountRegion {
 /** HSM clusters: `<account>/<region>/<cluster id>`. */
 export const clusterTable = defineTable<ClusterRecord>({
   name: 'hsm-cluster',
-  sinceSchema: 1,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,
@@ -134,7 +134,7 @@ export const hsmsByAddress = defineIndex<{ readonly hsmId: string }>({
   sources: [
     indexSource(clusterTable, ({ value }) => value.hsms.map(({ id, address }) => [address, { hsmId: id }])),
   ],
-  sinceSchema: 1,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

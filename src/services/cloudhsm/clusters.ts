@@ -14,7 +14,7 @@ import { resourceNotFound } from './errors.ts';
  */
 export const hsmLimitTable = defineTable<Record<string, never>>({
   name: 'hsm-limit',
-  sinceSchema: 1,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

@@ -16,7 +16,7 @@ export const blockTable = defineTable<{
   readonly time: number;
 }>({
   name: 'snapshot-block',
-  sinceSchema: 7,
+  sinceSchema: 9,
   secret: 'none',
   // A restore fails every unfinished upload.
   backup: 'never',

@@ -79,15 +79,11 @@ export class Attachments {
    */
   async reserve(account: string): Promise<Disposable & { readonly slot: string }> {
     const { rows } = this.#platform;
-    const [devices, slots] = await Promise.all([
-      // Attachments of earlier releases have no slot.
-      rows.count(deviceTable, `${account}/`),
-      rows.scan(slotTable, `${account}/`, { limit: MAX_ATTACHMENTS }),
-    ]);
+    const slots = await rows.scan(slotTable, `${account}/`, { limit: MAX_ATTACHMENTS });
     const used = new Set(slots.map(({ id }) => id)).union(this.#reserved);
-    const free = Array.from({ length: MAX_ATTACHMENTS }, (_, index) => `${account}/${index}`)
-      .filter((slot) => !used.has(slot))
-      .slice(Math.max(0, devices - slots.length));
+    const free = Array.from({ length: MAX_ATTACHMENTS }, (_, index) => `${account}/${index}`).filter(
+      (slot) => !used.has(slot),
+    );
     const slot = free[takeRandom(2).readUInt16BE() % free.length];
     if (slot === undefined)
       throw new ServiceError(
@@ -158,7 +154,7 @@ export class Attachments {
         await volumeHost.call('detach', { attachment: attachment.id });
         await retireGrants(this.#platform, attachment.grants);
         const device = await rows.get(deviceTable, deviceRowId(name, attachment));
-        const slot = attachment.slot && (await rows.get(slotTable, attachment.slot));
+        const slot = await rows.get(slotTable, attachment.slot);
         await rows.commit(
           joinChanges(
             volumeTable.update(found, detached),

@@ -13,7 +13,6 @@ import type { InputOf, NameIn, OutputOf } from '../../core/shapes/operation-mode
 import { NEWEST_TLS } from '../../platform/api/pipeline.ts';
 import type { Platform } from '../../platform/service/platform.ts';
 import { DATA_KEY_SIZE } from '../../volume-host/layout.ts';
-import { kmsService, upgradeEbsKey } from '../kms/index.ts';
 import { defaultsTable, type Grant, type ImageKey } from './tables.ts';
 
 export const MANAGED_KEY = 'alias/aws/ebs';
@@ -122,9 +121,7 @@ export async function newImageKey(
     NumberOfBytes: DATA_KEY_SIZE,
     EncryptionContext: contextOf({ contextId }),
   });
-  const key = imageKey(made, contextId, made.KeyMaterialId);
-  await upgradeEbsKey(key.keyArn, await ec2.use(kmsService));
-  return key;
+  return imageKey(made, contextId, made.KeyMaterialId);
 }
 
 /** Encrypts the same data key for another image, as the caller. */

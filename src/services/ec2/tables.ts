@@ -64,7 +64,7 @@ export interface Attachment {
   readonly salt: string;
   readonly grants: readonly Grant[];
   /** The id of its row in `slotTable`. */
-  readonly slot?: string;
+  readonly slot: string;
   /** The ARNs of the users and roles that have fetched the pre-shared key. */
   readonly keyHolders: readonly string[];
 }
@@ -99,7 +99,7 @@ export interface SnapshotRecord extends ImageRecord {
 }
 
 const common = {
-  sinceSchema: 7,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,
@@ -149,10 +149,10 @@ export const slotTable = defineIndex<{ readonly volumeId: string }>({
   name: 'attachment-slot',
   sources: [
     indexSource(volumeTable, ({ value: { id, attachment } }) =>
-      attachment?.slot ? [[attachment.slot, { volumeId: id }]] : [],
+      attachment ? [[attachment.slot, { volumeId: id }]] : [],
     ),
   ],
-  sinceSchema: 8,
+  sinceSchema: 9,
 });
 
 /** Recent calls of CreateVolume and StartSnapshot. Ids are `<account>/<region>/<hash of the ClientToken>`. */

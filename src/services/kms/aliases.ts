@@ -20,7 +20,7 @@ export interface AliasRecord {
 
 export const aliasTable = defineTable<AliasRecord>({
   name: 'alias',
-  sinceSchema: 1,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,
@@ -46,7 +46,7 @@ export const aliasesByKey = defineIndex<NamedAlias>({
       [`${id.slice(0, -name.length)}${target}/${name}`, { name }],
     ]),
   ],
-  sinceSchema: 1,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

@@ -32,7 +32,7 @@ export interface ExportReceipt {
 /** Signed statements of HSMs about keys that were exported from them: `<account>/<SHA-256 of the wrapped bytes>`. */
 export const exportReceiptTable = defineTable<ExportReceipt>({
   name: 'export-receipt',
-  sinceSchema: 1,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

@@ -44,7 +44,7 @@ export const proxyCredentialBinding = ({ account, region, id }: StoreName): Bind
 /** External key stores: `<account>/<region>/<store id>`. */
 export const externalStoreTable = defineTable<ExternalStoreRecord>({
   name: 'external-key-store',
-  sinceSchema: 8,
+  sinceSchema: 9,
   secret: 'store-credential',
   backup: 'sync',
   isDeciding: true,
@@ -61,7 +61,7 @@ export const externalKeyTable = defineIndex<{ readonly keyId: string }>({
       place ? [[externalKeyRowId({ account, region, id: place.id }, place.xksKeyId), { keyId }]] : [],
     ),
   ],
-  sinceSchema: 8,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

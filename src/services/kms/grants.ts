@@ -49,7 +49,7 @@ export interface GrantRecord {
 /** Grants of keys: `<account>/<region>/<key id>/<grant id>`. */
 export const grantTable = defineTable<GrantRecord>({
   name: 'grant',
-  sinceSchema: 4,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,
@@ -66,7 +66,7 @@ interface GranteeRecord {
 /** The grants that a principal has on a key: `<account>/<region>/<key id>/<principal>`. */
 export const granteeTable = defineTable<GranteeRecord>({
   name: 'grant-by-grantee',
-  sinceSchema: 4,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,
@@ -95,7 +95,7 @@ export const grantsByRetirer = defineIndex<Record<string, never>>({
       value.retirer === undefined || value.revoked ? [] : [[retirerRowId(value, value.retirer), {}]],
     ),
   ],
-  sinceSchema: 4,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

@@ -30,7 +30,7 @@ export interface ImportKeyRow extends Wrapping {
 /** Tokens of private import keys: `<account>/<region>/<key id>/<hash of the public key>`. */
 export const importKeyTable = defineTable<ImportKeyRow>({
   name: 'import-key',
-  sinceSchema: 1,
+  sinceSchema: 9,
   secret: 'import-key',
   backup: 'never',
   isDeciding: false,

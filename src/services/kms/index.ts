@@ -16,7 +16,6 @@ import { storeLimitTable } from './key-stores.ts';
 import { lineageTable } from './lineage.ts';
 import { materialTable } from './materials.ts';
 import * as operations from './operations/index.ts';
-import { enforcePolicies } from './operator/enforce-policies.ts';
 import { findAliases } from './operator/find-aliases.ts';
 import { resetKeyPolicy } from './operator/reset-key-policy.ts';
 import { keyResource } from './resources.ts';
@@ -73,7 +72,7 @@ export const kmsService = defineService({
   content: 'none',
   init: async () => (await import('./init.ts')).sections,
   jobs: (kms) => ({ ...kmsJobs(kms), ...keyStoreJobs(kms.stores, kms) }),
-  operatorOperations: (kms) => [enforcePolicies(kms), resetKeyPolicy(kms), findAliases(kms)],
+  operatorOperations: (kms) => [resetKeyPolicy(kms), findAliases(kms)],
 });
 
 // What other folders may use.
@@ -117,7 +116,6 @@ export {
   lineageOf,
   sameMaterial,
 } from './lineage.ts';
-export { upgradeEbsKey } from './managed-key.ts';
 export { materialTable } from './materials.ts';
 export { findNamedKey } from './operator/find-key.ts';
 export { type GivenCiphertext, materialIdOf, OrderKeys } from './order-keys.ts';

@@ -10,7 +10,7 @@ import { arnOf, type KeyRecord } from './key.ts';
 import { fixedKeyValues } from './rules/condition-values.ts';
 
 /** Returns a test for whether callers, by default the root user, may perform an action whatever their request. */
-export function alwaysAllows(key: KeyRecord) {
+function alwaysAllows(key: KeyRecord) {
   const resource = compileStored(key.policy, 'key');
   const subject = { resourceAccount: key.account, policyIsRequired: true };
   const target = { resource: arnOf(key), resourceKeys: fixedKeyValues(key) };

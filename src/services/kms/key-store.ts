@@ -68,7 +68,7 @@ export type AnyKeyStore = KeyStoreRecord | ExternalStoreRecord;
 /** CloudHSM key stores: `<account>/<region>/<store id>`. */
 export const keyStoreTable = defineTable<KeyStoreRecord>({
   name: 'key-store',
-  sinceSchema: 1,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,
@@ -106,7 +106,7 @@ export interface CredentialRow {
 /** Tokens of the passwords with which key stores log in: `<account>/<region>/<store id>/<current or next>`. */
 export const credentialTable = defineTable<CredentialRow>({
   name: 'store-credential',
-  sinceSchema: 1,
+  sinceSchema: 9,
   secret: 'store-credential',
   backup: 'sync',
   isDeciding: true,

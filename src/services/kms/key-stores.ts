@@ -20,7 +20,7 @@ import {
 /** Written with every change of the set of custom key stores in `<account>/<region>`. */
 export const storeLimitTable = defineTable<Record<string, never>>({
   name: 'key-store-limit',
-  sinceSchema: 1,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

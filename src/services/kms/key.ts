@@ -75,9 +75,8 @@ export interface KeyStorePlacement {
   readonly lineage: string;
   /**
    * The time by which all HSMs had the key, in milliseconds since the epoch. Backups that started later contain it.
-   * Absent in older records.
    */
-  readonly heldSince?: number;
+  readonly heldSince: number;
 }
 
 /** The members common to keys of all families. */
@@ -119,7 +118,7 @@ export type KeyRecord = KeyFacts & KeyKind;
 
 export const keyTable = defineTable<KeyRecord>({
   name: 'key',
-  sinceSchema: 1,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

@@ -46,8 +46,8 @@ export interface HsmExportRecord {
   readonly hsmId: string;
   /** The lineage of the material, which is the same for every copy in HSMs. */
   readonly lineage: string;
-  /** The handle of the key in the HSMs, 16 hexadecimal digits. Absent in older records. */
-  readonly handle?: string;
+  /** The handle of the key in the HSMs, 16 hexadecimal digits. */
+  readonly handle: string;
   /** Milliseconds since the epoch. */
   readonly time: number;
 }
@@ -77,7 +77,7 @@ export interface LineageRecord {
 /** Append-only lineage records of key material. */
 export const lineageTable = defineTable<LineageRecord>({
   name: 'lineage',
-  sinceSchema: 1,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

@@ -1,22 +1,15 @@
 /** Creates AWS managed keys, one per service, account and Region. */
 
-import {
-  type AccountRegion,
-  accountRegionPrefix,
-  assertDefined,
-  parseAliasName,
-  parseKmsArn,
-} from '../../core/ids.ts';
-import { ignoreConflict, retryConflicts } from '../../platform/database/conflict.ts';
+import { type AccountRegion, assertDefined, parseAliasName } from '../../core/ids.ts';
+import { ignoreConflict } from '../../platform/database/conflict.ts';
 import { joinChanges } from '../../platform/database/table.ts';
 import { putNewAlias } from './aliases.ts';
-import { putKey } from './change.ts';
-import { arnOf, keyTable } from './key.ts';
+import { arnOf } from './key.ts';
 import type { StoredKey } from './keys.ts';
 import type { Kms } from './kms.ts';
 import { newKey, SYMMETRIC } from './new-key.ts';
 import { managedKeyPolicy } from './rules/key-policy.ts';
-import { type ManagedService, managedAlias, managedServiceOf } from './rules/managed-services.ts';
+import { type ManagedService, managedAlias } from './rules/managed-services.ts';
 
 /**
  * Creates the service's key and alias, and returns the key. If a concurrent call was first, returns that call's key.
@@ -32,32 +25,6 @@ export async function managedKey(
   const found = await kms.aliases.find(accountRegion, alias);
   return found && kms.keys.get(accountRegion, found.value.target);
 }
-
-/**
- * Adds kms:CreateGrant to the policy of an `aws/ebs` key from before volumes existed, and leaves any other key alone.
- * EC2 calls it before it stores a data key, because a migration in SQL could not renew the row's MAC.
- */
-export const upgradeEbsKey = (
-  keyArn: string,
-  { rows, events }: Pick<Kms, 'rows' | 'events'>,
-): Promise<void> =>
-  retryConflicts(async () => {
-    const { account, region, resource } = assertDefined(parseKmsArn(keyArn), 'key ARN');
-    const stored = await rows.get(
-      keyTable,
-      accountRegionPrefix({ account, region }) + resource.slice('key/'.length),
-    );
-    if (stored?.value.manager !== 'AWS' || !stored.value.policy.includes('"auto-ebs-1"')) return;
-    const service = assertDefined(managedServiceOf('alias/aws/ebs'), 'service');
-    await events.commit(putKey(stored, { policy: managedKeyPolicy(account, region, service) }), {
-      ...events.begin(),
-      account,
-      region,
-      name: 'PutKeyPolicy',
-      resources: [keyArn],
-      additionalEventData: { service: service.id },
-    });
-  });
 
 async function createManagedKey(
   service: ManagedService,

@@ -24,7 +24,7 @@ export interface MaterialRow {
 /** Key material tokens: `<account>/<region>/<key id>/<material id>`. */
 export const materialTable = defineTable<MaterialRow>({
   name: 'material',
-  sinceSchema: 1,
+  sinceSchema: 9,
   secret: 'key-material',
   backup: 'sync',
   isDeciding: true,

@@ -81,7 +81,7 @@ export { claimTable, contentProviderTable } from './content/bucket/ownership.ts'
 export { AlteredObject, MissingObject } from './envelope/object-errors.ts';
 export { s3RootTable } from './envelope/s3-root.ts';
 export { isBlocked, policyReach } from './model/buckets/public-access.ts';
-export { earlierKeysOf, materialOf, UNKNOWN_MATERIAL, worstOf } from './model/earlier-keys.ts';
+export { materialOf, UNKNOWN_MATERIAL, worstOf } from './model/earlier-keys.ts';
 export { partTable, uploadTable } from './model/multipart/upload-rows.ts';
 export { bucketArn, isBucketName, isKey, objectArn } from './model/names.ts';
 export {

@@ -32,7 +32,7 @@ const bindingOf = (accessKeyId: string, { account }: ProxyName): Binding => ({
 /** Keyed by access key id. A row is inserted and deleted together with a change of its proxy. */
 export const credentialTable = defineTable<ProxyCredential>({
   name: 'xks-credential',
-  sinceSchema: 8,
+  sinceSchema: 9,
   secret: 'access-key-secret',
   backup: 'sync',
   isDeciding: true,

@@ -18,7 +18,6 @@ export const keyTarget = (
     account: key.account,
     policy: key.policy,
     policyIsRequired: true,
-    bindsRoot: true,
     conditions: conditionValues(members, {}, { key }, call, kms),
   }) satisfies Target;
 

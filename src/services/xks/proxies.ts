@@ -32,7 +32,7 @@ export const limits = { proxies: 20, keys: 250, credentials: 2 } as const;
 
 export const proxyTable = defineTable<ProxyRecord>({
   name: 'xks-proxy',
-  sinceSchema: 8,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

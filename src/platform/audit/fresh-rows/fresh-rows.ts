@@ -53,10 +53,10 @@ export class FreshRows {
   /** The rows that contradicted the journal when they were last read, by key. */
   readonly refused = new Map<string, RefusedRow>();
   /**
-   * `trusting`: the journal does not know the rows yet. `starting` and `held`: refused rows can be read, so that the
-   * server can start and its operator can be asked. It MUST then serve no tenant and run no job.
+   * While `starting` or `held`, refused rows can be read, so that the server can start and its operator can be asked.
+   * It MUST then serve no tenant and run no job.
    */
-  mode: 'trusting' | 'starting' | 'held' | 'serving' = 'starting';
+  mode: 'starting' | 'held' | 'serving' = 'starting';
   /** Set if the server was held after its start. Its jobs and hosts are running, so refused rows stay unreadable. */
   #wasServing = false;
   readonly #parts: RowLogParts;
@@ -234,7 +234,6 @@ export class FreshRows {
   }
 
   async #read(read: Read, isStrict = this.mode === 'serving' || this.#wasServing): Promise<readonly Row[]> {
-    if (this.mode === 'trusting') return read.rows();
     const { rows, differing } = await this.#check(read);
     this.#report(differing);
     const [first] = differing;

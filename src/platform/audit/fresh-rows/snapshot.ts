@@ -12,11 +12,11 @@ export interface Position {
   /** The snapshot reflects the entries before this index, and the changes up to this sequence number. */
   readonly index: number;
   readonly sequence: number;
-  /** These four are absent from a snapshot that is older than the first anchor. */
-  readonly digest?: string;
+  readonly digest: string;
+  /** It is absent before the first anchor. */
   readonly anchor?: string | undefined;
-  readonly proofs?: readonly string[];
-  readonly hasChanged?: boolean;
+  readonly proofs: readonly string[];
+  readonly hasChanged: boolean;
 }
 interface Root extends Position {
   readonly pages: readonly string[];
@@ -25,7 +25,7 @@ interface Root extends Position {
 /** It is written without `Rows`. Only the root has a MAC; it names each page by its hash. */
 export const snapshotTable = defineTable<object>({
   name: 'row-states',
-  sinceSchema: 8,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'async',
   isDeciding: false,

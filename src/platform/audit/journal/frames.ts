@@ -3,13 +3,12 @@
  * Big-endian. docs/formats/journal.md, "Records".
  */
 import type { FileHandle } from 'node:fs/promises';
-import type { SegmentVersion } from './segment-file.ts';
 
 export const FRAME_HEAD = 8;
 const CHUNK = 1024 * 1024;
 
 export interface Frame {
-  /** See `writeNumberOf`. */
+  /** The write that appended the record. A write is identified by the number of its first record in the segment. */
   readonly origin: number;
   /** Whether the payload was erased, that is overwritten with zeros on purpose (top bit of the length). */
   readonly erased: boolean;
@@ -33,13 +32,6 @@ export function parseFrame(buffer: Buffer, at: number, max: number): Frame | 'sh
     payload: buffer.subarray(start, start + size),
   };
 }
-
-/**
- * Returns the write that appended record `number` of a segment. A write is identified by the number of its first
- * record. In version 1, a record stores its position within the write instead.
- */
-export const writeNumberOf = (frame: Frame, number: number, version: SegmentVersion): number =>
-  version === 1 ? number - frame.origin : frame.origin;
 
 /** Stamps each record in place with `write`, the number of the first record of this write. */
 export function setWriteNumber(records: Buffer, write: number): void {

@@ -20,7 +20,6 @@ import { Batch } from './batch.ts';
 import { CommitDelay } from './commit-delay.ts';
 import { type Recovered, recover } from './recovery.ts';
 import { removeSegments } from './retention.ts';
-import { VERSION } from './segment-file.ts';
 import { markBefore, type SegmentInfo, writeSegmentIndex } from './segment-index.ts';
 import { SegmentReader, type Sizes } from './segment-reader.ts';
 import { SegmentWriter } from './segment-writer.ts';
@@ -80,7 +79,6 @@ export async function openJournal(folder: string, options: JournalOptions): Prom
 }
 
 const nextHeader = (before: SegmentInfo | undefined, chain: string, node: string) => ({
-  version: VERSION,
   first: before ? before.first + before.count : 0,
   previous: Buffer.from(before?.chain ?? chain, 'hex'),
   node,

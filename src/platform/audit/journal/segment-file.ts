@@ -14,21 +14,18 @@
  */
 import { createHash, type Hash, hash } from 'node:crypto';
 import { join } from 'node:path';
+import { EarlierFormError } from '../../../core/earlier-form.ts';
 import { JournalError } from '../contract.ts';
 
 export const HEADER_SIZE = 160;
 const CHECKED = 128;
-/** In version 1 a record stores its position within its write. Later versions store the write number. */
-const VERSIONS = [1, 2] as const;
-export type SegmentVersion = (typeof VERSIONS)[number];
-export const VERSION: SegmentVersion = 2;
+export const VERSION = 2;
 const NODE_MAX = 64;
 const MAGIC = { log: 'LHjournl', bodies: 'LHbodies' } as const;
 export type FileKind = keyof typeof MAGIC;
 export const FIRST_CHAIN = Buffer.alloc(32);
 
 export interface SegmentHeader {
-  readonly version: SegmentVersion;
   readonly first: number;
   readonly previous: Buffer;
   readonly node: string;
@@ -58,7 +55,7 @@ export function segmentsAmong(names: readonly string[]): readonly number[] {
 export function encodeSegmentHeader(kind: FileKind, header: SegmentHeader): Buffer {
   const out = Buffer.alloc(HEADER_SIZE);
   out.write(MAGIC[kind], 0, 'latin1');
-  out.writeUInt32BE(header.version, 8);
+  out.writeUInt32BE(VERSION, 8);
   out.writeBigUInt64BE(BigInt(header.first), 12);
   out.set(header.previous, 20);
   const node = Buffer.from(header.node);
@@ -69,21 +66,25 @@ export function encodeSegmentHeader(kind: FileKind, header: SegmentHeader): Buff
   return out;
 }
 
-/** Parses and checks a header. Throws JournalError `corrupt` if it is damaged or has an unknown version. */
+const matchesHash = (header: Buffer): boolean =>
+  hash('sha256', header.subarray(0, CHECKED), 'buffer').equals(header.subarray(CHECKED, HEADER_SIZE));
+
+/** Whether an intact header has an earlier version. Its records would be mistaken for torn writes or damage. */
+export const isEarlierSegment = (header: Buffer): boolean =>
+  header.readUInt32BE(8) < VERSION && matchesHash(header);
+
+/** Parses and checks a header. Throws EarlierFormError, or JournalError `corrupt` if it is damaged or newer. */
 export function decodeSegmentHeader(kind: FileKind, bytes: Buffer, path: string): SegmentHeader {
   const refuse = (why: string) => damaged(path, 0, why);
   if (bytes.length < HEADER_SIZE) throw refuse('its header is cut off');
   if (bytes.toString('latin1', 0, 8) !== MAGIC[kind]) throw refuse('it is not a journal file of this kind');
-  const version = VERSIONS.find((known) => known === bytes.readUInt32BE(8));
-  if (version === undefined) {
+  if (isEarlierSegment(bytes)) throw new EarlierFormError(path);
+  if (bytes.readUInt32BE(8) > VERSION) {
     throw new JournalError('corrupt', `${path} was written by a newer Lockholm: start that version instead.`);
   }
-  const digest = hash('sha256', bytes.subarray(0, CHECKED), 'buffer');
-  if (!digest.equals(bytes.subarray(CHECKED, HEADER_SIZE)))
-    throw refuse('its header does not match its hash');
+  if (!matchesHash(bytes)) throw refuse('its header does not match its hash');
   const size = bytes.readUInt8(52);
   return {
-    version,
     first: Number(bytes.readBigUInt64BE(12)),
     previous: Buffer.from(bytes.subarray(20, 52)),
     node: bytes.toString('utf8', 53, 53 + size),

@@ -4,7 +4,7 @@ import { type FileHandle, open } from 'node:fs/promises';
 import { JournalError } from '../contract.ts';
 import { ENVELOPE_MAX } from '../event.ts';
 import { BODY_MAX } from '../event-body.ts';
-import { type Frame, FrameReader, writeNumberOf } from './frames.ts';
+import { type Frame, FrameReader } from './frames.ts';
 import {
   damaged,
   decodeSegmentHeader,
@@ -130,7 +130,7 @@ export class SegmentReader {
     };
     this.#log.skip(log);
     this.#bodies.skip(bodies);
-    this.#write = this.#writeOf(log);
+    this.#write = log.origin;
     this.#index += 1;
     return record;
   }
@@ -162,10 +162,6 @@ export class SegmentReader {
     await Promise.all([this.#files.log.close(), this.#files.bodies.close()]);
   }
 
-  #writeOf(log: Frame): number {
-    return writeNumberOf(log, this.#index - this.header.first, this.header.version);
-  }
-
   #halt(file: FileKind, detail: string): undefined {
     const why = detail === 'short' ? 'end' : 'damage';
     const text = { short: 'is cut off', bad: 'has an impossible length' }[detail] ?? detail;
@@ -175,7 +171,7 @@ export class SegmentReader {
 
   #check(log: Frame, bodies: Frame): { file: FileKind; detail: string } | undefined {
     if (!isIntactLog(log)) return { file: 'log', detail: 'does not match its hash' };
-    const write = this.#writeOf(log);
+    const write = log.origin;
     const begins = write === this.#index - this.header.first;
     if (!begins && write !== (this.#write ?? write)) return { file: 'log', detail: 'is out of place' };
     if (bodies.origin !== log.origin) return { file: 'bodies', detail: 'is out of place' };

@@ -97,9 +97,7 @@ export class SegmentWriter {
   async append(chunk: Chunk): Promise<void> {
     const files = this.#files ?? (await this.#open());
     const state = this.#state;
-    // Version 1 segments are not preallocated: a torn write over zeros would be indistinguishable from damage.
-    const isOld = this.header.version === 1;
-    if (!isOld) for (const kind of KINDS) setWriteNumber(chunk[kind], state.count);
+    for (const kind of KINDS) setWriteNumber(chunk[kind], state.count);
     await allDone(KINDS.map((kind) => files[kind].write(chunk[kind], state[kind])));
     const start = { index: this.first + state.count, log: state.log, bodies: state.bodies };
     if (isMarkDue(state.marks, start.index)) state.marks.push(start);
@@ -108,7 +106,7 @@ export class SegmentWriter {
     state.log += chunk.log.length;
     state.bodies += chunk.bodies.length;
     state.chain.update(chunk.leaves);
-    if (!isOld) for (const kind of KINDS) files[kind].preallocate(state[kind]);
+    for (const kind of KINDS) files[kind].preallocate(state[kind]);
   }
 
   /**

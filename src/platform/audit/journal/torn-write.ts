@@ -7,7 +7,7 @@ import type { FileHandle } from 'node:fs/promises';
 import { ENVELOPE_MAX } from '../event.ts';
 import { BODY_MAX } from '../event-body.ts';
 import { SALT_SIZE } from '../event-buffers.ts';
-import { FRAME_HEAD, type Frame, parseFrame, writeNumberOf } from './frames.ts';
+import { FRAME_HEAD, type Frame, parseFrame } from './frames.ts';
 import type { FileKind } from './segment-file.ts';
 import { ENVELOPE_AT, isIntactLog, type SegmentReader, type Sizes } from './segment-reader.ts';
 
@@ -82,24 +82,16 @@ const zerosOfLength = ({ payload }: Frame, max: number): number =>
 /** Whether there is a record of a write that began after the record at which the reader stopped. */
 function holdsLaterWrite({ header, mark }: SegmentReader, kind: FileKind, rest: Buffer): boolean {
   const stopped = mark.index - header.first;
-  let [number, end] = [stopped, 0];
-  for (const { at, frame } of recordsIn(rest, kind)) {
-    // In version 1 the records follow one another without gaps, since nothing was written over zeros.
-    if (header.version === 1 && at !== end) return true;
-    if (writeNumberOf(frame, number, header.version) > stopped) return true;
-    number += 1;
-    end = at + FRAME_HEAD + frame.payload.length;
-  }
-  return false;
+  return recordsIn(rest, kind).some(({ origin }) => origin > stopped);
 }
 
-function* recordsIn(rest: Buffer, kind: FileKind): Generator<{ readonly at: number; readonly frame: Frame }> {
+function* recordsIn(rest: Buffer, kind: FileKind): Generator<Frame> {
   const { max, text, textAt, isWhole } = RECORDS[kind];
   for (let found = rest.indexOf(text, textAt); found !== -1; ) {
     const at = found - textAt;
     const frame = parseFrame(rest, at, max);
     const isRecord = typeof frame !== 'string' && isWhole(frame);
-    if (isRecord) yield { at, frame };
+    if (isRecord) yield frame;
     found = rest.indexOf(text, isRecord ? at + FRAME_HEAD + frame.payload.length + textAt : found + 1);
   }
 }

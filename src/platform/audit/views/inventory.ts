@@ -10,7 +10,6 @@ import { RowError } from '../../database/rows-contract.ts';
 import type { ViewRowChange, ViewRows } from './view-rows.ts';
 
 export type Serials = Readonly<Record<string, number>>;
-/** `run` is absent from the rows of earlier releases. */
 type Stamped = { readonly serial?: unknown; readonly run?: unknown };
 type List = { readonly serial: number; readonly run: string; readonly topics: Record<string, Serials> };
 
@@ -106,7 +105,8 @@ export class Inventory {
   async beginFlush(rows: ViewRows): Promise<void> {
     for (const [id, serial] of this.#unlisted) {
       const expected = await this.expect(rows, topicOf(id));
-      if (await expected.isCurrent(id, { serial })) this.add(topicOf(id), new Map([[id, serial]]));
+      if (await expected.isCurrent(id, { serial, run: this.run }))
+        this.add(topicOf(id), new Map([[id, serial]]));
     }
   }
 
@@ -144,7 +144,8 @@ export class Inventory {
   async #fits(rows: ViewRows, row: Stamped | undefined, listed: number): Promise<boolean> {
     const serial = row === undefined ? -1 : Number(row.serial ?? 0);
     if (serial <= listed) return serial === listed;
-    if (typeof row?.run !== 'string' || this.runs.includes(row.run)) return true;
+    if (typeof row?.run !== 'string') return false;
+    if (this.runs.includes(row.run)) return true;
     // A new leader may have begun to write since a reader loaded the position.
     return this.#isReader && runsIn((await rows.get(positionId(this.#node)))?.value).includes(row.run);
   }

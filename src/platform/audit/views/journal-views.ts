@@ -77,7 +77,6 @@ export async function openJournalViews(parts: JournalViewsParts): Promise<Journa
   const index = position?.index ?? 0;
   const hasAllUses = unauthentic.length === 0 && position && (isWhole ? index : 0) >= journal.first;
   const since = hasAllUses ? position.since : await firstTime(parts);
-  // Version 0.2 wrote no receipts, so an upgrade with a complete journal leaves no gap.
   const hasGap =
     row.hasGap === true || unauthentic.some((id) => journal.size === 0 || id.startsWith('receipt/'));
   const removed = new Set(unauthentic);
@@ -91,10 +90,9 @@ export async function openJournalViews(parts: JournalViewsParts): Promise<Journa
       ...[...removed].filter((id) => id !== positionId(node)).map((id) => [id, undefined] as const),
     ]);
   const views = new JournalViews(parts, { index, since }, isWhole ? row : undefined);
-  // Nothing shows that a row from before the inventory is missing, so these are rebuilt if the journal allows it.
-  await views.catchUp(isWhole && (row.listsAll === true || journal.first > 0) ? row : undefined, hasGap);
+  await views.catchUp(isWhole ? row : undefined, hasGap);
   // The tracking start time must survive a crash, and rows that were rebuilt must be listed at once.
-  if (!isWhole || row.listsAll !== true) await views.write();
+  if (!isWhole) await views.write();
   return views;
 }
 
@@ -192,7 +190,7 @@ export class JournalViews {
     for (const session of parseOpenSessions(row ?? {})) this.counters.begin(session);
     this.#inventory.load(row);
     this.#leafAtStart = row?.leaf as string | undefined;
-    if (role !== 'reader' && row?.listsAll !== true)
+    if (role !== 'reader' && row === undefined)
       for (const prefix of ['usage/', 'access-key/', 'handed/']) await this.#inventory.adopt(rows, prefix);
     if (role !== 'reader') await this.counters.load(rows);
     if (typeof row?.changedAt === 'number' && role !== undefined) this.permissionsChangedAt = row.changedAt;
@@ -340,6 +338,7 @@ export class JournalViews {
       const changes = [];
       for (const view of views) changes.push(await view.beginFlush(rows));
       const { serials: inventory, changes: lists } = this.#inventory;
+      // Only commit 3af76ff0 reads `listsAll`. Its nodes may share the database, and would distrust the lists without it.
       const state = { inventory, runs, listsAll: true, needsRebuild: this.#needsRebuild };
       const position = { ...reached, ...state };
       if (this.#unannounced && lists.length > 0)

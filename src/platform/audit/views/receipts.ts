@@ -169,7 +169,7 @@ export class ReceiptsView {
     const stamps = new Map<string, JsonObject>();
     for await (const { id, value } of rows.scan(rowPrefix(topic))) {
       const { serial: _serial, run: _run, ...receipt } = value ?? {};
-      stamps.set(id, value ?? { serial: Infinity });
+      stamps.set(id, value ?? { serial: Infinity, run: this.#inventory.run });
       found.push({ ...GAP, ...receipt });
     }
     if (await expected.areAll(stamps)) return found;
@@ -201,7 +201,10 @@ export class ReceiptsView {
         const { value } = (await rows.get(id)) ?? { value: { serial: -1 } };
         // Such a row stays a gap until it is rebuilt. One that a rebuild has yet to list can only add to the receipt.
         const isListed = expected.serialOf(id) !== undefined;
-        if (value === undefined || !(await expected.isCurrent(id, isListed ? value : {}))) {
+        if (
+          value === undefined ||
+          !(await expected.isCurrent(id, isListed ? value : { run: this.#inventory.run }))
+        ) {
           rows.onUnauthentic(id);
           continue;
         }
@@ -298,7 +301,6 @@ const keyOf = (material: unknown): string | undefined => /^kms (\S+)/.exec(Strin
 
 function widen(receipt: Receipt, other: Receipt): void {
   const { first, last, lastRead = 0, lastPresigned = 0, sessionKeyCreated } = other;
-  // Events without this member are from an earlier release, and so older than those with it.
   if (sessionKeyCreated !== undefined)
     receipt.sessionKeyCreated = Math.max(receipt.sessionKeyCreated ?? 0, sessionKeyCreated);
   receipt.first = Math.min(receipt.first, first);

@@ -37,7 +37,7 @@ export const nameTable = defineIndex<NameRecord>({
     indexSource(accountTable, ({ id, value: { alias } }) => (alias ? [[`alias/${alias}`, { id }]] : [])),
   ],
   vacant: { id: null },
-  sinceSchema: 3,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

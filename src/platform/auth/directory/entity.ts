@@ -104,7 +104,7 @@ export const entityTable = <Kind extends EntityKind>(_kind: Kind): Table<Entitie
 /** Users, groups, roles, managed policies and other IAM entities, by unique id. */
 export const iamTable = defineTable<object>({
   name: 'iam',
-  sinceSchema: 3,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

@@ -1,9 +1,10 @@
 /** Creates and checks the schema. Its number is SQLite's; a number that changes no column needs no file here. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { earlierFormMessage } from '../../../core/earlier-form.ts';
 import { programFolder } from '../../../core/program-file.ts';
 import { StoreError } from '../contract.ts';
-import { newestSchema } from '../sqlite/migrate.ts';
+import { isEarlierSchema, newestSchema } from '../sqlite/migrate.ts';
 import type { PostgresAddress } from './address.ts';
 import { Database, type Queryable } from './database.ts';
 
@@ -20,6 +21,14 @@ export async function readSchema(database: Queryable): Promise<number> {
   if (found.length === 0) return 0;
   const [head] = await database.query<{ schema: number }>('SELECT schema FROM lockholm.head');
   return head?.schema ?? 0;
+}
+
+/** Like `readSchema`, but rejects with StoreError `earlier-schema` if no migration leads on from that number. */
+async function readSupportedSchema(database: Database): Promise<number> {
+  const schema = await readSchema(database);
+  if (isEarlierSchema(schema))
+    throw new StoreError('earlier-schema', earlierFormMessage(`database ${database.name}`));
+  return schema;
 }
 
 /** Applies the pending migrations in one transaction. If several nodes call this at once, the others find it done. */
@@ -42,7 +51,7 @@ export function migrate(database: Database): Promise<void> {
 export async function upgrade(address: PostgresAddress): Promise<Readonly<Record<'from' | 'to', number>>> {
   const database = new Database(address);
   try {
-    const [from, to] = [await readSchema(database), newestSchema()];
+    const [from, to] = [await readSupportedSchema(database), newestSchema()];
     if (from === 0)
       throw new StoreError('unavailable', `database ${database.name} has no tables of Lockholm`);
     if (from > to)
@@ -67,5 +76,5 @@ export async function ensureSchema(database: Database): Promise<void> {
       'unavailable',
       `database ${database.name} must run PostgreSQL ${OLDEST_POSTGRES} or newer, with the encoding UTF8`,
     );
-  if ((await readSchema(database)) === 0) await migrate(database);
+  if ((await readSupportedSchema(database)) === 0) await migrate(database);
 }

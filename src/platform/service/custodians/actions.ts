@@ -53,7 +53,7 @@ export interface ApprovedAction {
 /** The id of a row is that of its statement. Rows are never deleted. */
 export const actionTable = defineTable<ApprovedAction>({
   name: 'approved-action',
-  sinceSchema: 7,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

@@ -31,7 +31,7 @@ export type Notice = OrderTerms & { readonly approved: number; readonly noticed:
 
 /** Orders are evidence, so they survive a reset, and a backup must not lose them. */
 export const orderRecords = {
-  sinceSchema: 7,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

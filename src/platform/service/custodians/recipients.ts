@@ -13,7 +13,7 @@ export interface RootRecipient {
 /** The id of a row is that of its account. */
 export const recipientTable = defineTable<RootRecipient>({
   name: 'root-recipient',
-  sinceSchema: 7,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

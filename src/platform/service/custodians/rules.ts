@@ -60,7 +60,7 @@ export interface RulesRecord {
 
 export const rulesTable = defineTable<RulesRecord>({
   name: 'custodian-rules',
-  sinceSchema: 7,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

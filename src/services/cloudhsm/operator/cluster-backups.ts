@@ -154,9 +154,9 @@ export class ClusterBackups {
     const keys = scanAll(this.#parts.cloudHsm.rows, keyTable, accountRegionPrefix(cluster));
     const missing: string[] = [];
     for await (const { value } of keys) {
-      const { inStore, created, id } = value;
+      const { inStore, id } = value;
       if (inStore === undefined || !ids.has(inStore.id)) continue;
-      if (backup === undefined || (inStore.heldSince ?? created) >= backup.created) missing.push(id);
+      if (backup === undefined || inStore.heldSince >= backup.created) missing.push(id);
     }
     return missing;
   }

@@ -125,7 +125,7 @@ export function snapshotTarget(
       isOwn ? snapshot?.tags : undefined,
       request,
     ),
-    ...(policy !== undefined && { policy, bindsRoot: true }),
+    ...(policy !== undefined && { policy }),
   };
 }
 

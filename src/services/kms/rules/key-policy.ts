@@ -151,7 +151,6 @@ async function refuseLockout(policy: string, subject: PolicySubject, call: KmsCa
     account: (subject.key ?? call).account,
     policy,
     policyIsRequired: true,
-    bindsRoot: true,
     conditions: conditionValues(members, {}, subject, next, kms),
   };
   try {

@@ -9,8 +9,8 @@ import type { ObjectKey } from './object-key.ts';
 
 export interface ListedPart {
   readonly generation: string;
-  /** The checksum of the sealed part. Absent if an earlier release wrote it. */
-  readonly gmac?: string;
+  /** The checksum of the sealed part. */
+  readonly gmac: string;
   readonly number: number;
   /** Bytes of plaintext. */
   readonly size: number;

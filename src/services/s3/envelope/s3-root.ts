@@ -20,7 +20,7 @@ export interface S3Root {
 /** The token of an account's S3 root: `<account>`. */
 export const s3RootTable = defineTable<S3Root>({
   name: 's3-root',
-  sinceSchema: 1,
+  sinceSchema: 9,
   secret: 's3-root',
   backup: 'sync',
   isDeciding: true,

@@ -7,7 +7,7 @@ import type { CallRecord } from '../../../core/call.ts';
 import type { Wrap } from '../envelope/object-keys.ts';
 import type { EarlierKey, ObjectRow, StoredBucket } from './rows.ts';
 
-/** Stands for a history that an earlier release did not record, or that was too long. */
+/** Stands for a history that was too long. */
 export const UNKNOWN_MATERIAL = 'unknown';
 const MAX_ENTRIES = 8;
 
@@ -36,12 +36,6 @@ export function recordSource(record: CallRecord, { wrap }: ObjectRow, { value }:
   record.additionalEventData = { ...record.additionalEventData, takenFrom: materialOf(wrap, value.account) };
 }
 
-/** Returns the list of a row. A row of an earlier release has none, and gets the worst one as of `time`. */
-export const earlierKeysOf = ({ earlier, wrap }: ObjectRow, time: number): readonly EarlierKey[] =>
-  earlier ?? [
-    { material: UNKNOWN_MATERIAL, bucket: '', time, remains: false, isRewrapped: wrap.by === 'kms' },
-  ];
-
 /** Returns the list for content that comes from `row`. A `copy` leaves that row in place. */
 export function inheritKeys(
   how: 'copy' | 'overwrite' | 'rewrap',
@@ -52,7 +46,7 @@ export function inheritKeys(
   const isRewrapped = how === 'rewrap';
   const remains = how === 'copy' || value.versioning !== undefined;
   return mergeKeys([
-    ...earlierKeysOf(row, time).map((key) => (isRewrapped ? key : { ...key, isRewrapped })),
+    ...row.earlier.map((key) => (isRewrapped ? key : { ...key, isRewrapped })),
     { material: materialOf(row.wrap, value.account), bucket, time, remains, isRewrapped },
   ]);
 }
@@ -66,7 +60,7 @@ export function keysAfterWrite(
   time: number,
 ): readonly EarlierKey[] {
   const addsNothing =
-    old === undefined || (old.earlier?.length === 0 && materialOf(old.wrap, '') === materialOf(wrap, ''));
+    old === undefined || (old.earlier.length === 0 && materialOf(old.wrap, '') === materialOf(wrap, ''));
   return mergeKeys(addsNothing ? copied : [...copied, ...inheritKeys('overwrite', old, bucket, time)]);
 }
 

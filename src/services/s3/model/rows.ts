@@ -55,10 +55,8 @@ export interface BucketRow {
   /** The wrapped bucket key, base64. */
   readonly key: string;
   readonly encryption: BucketEncryption;
-  /**
-   * Whether `encryption` is the default rather than set explicitly. Absent, and unknown, in rows of earlier releases.
-   */
-  readonly hasDefaultEncryption?: boolean;
+  /** Whether `encryption` is the default rather than set explicitly. */
+  readonly hasDefaultEncryption: boolean;
   /** The bucket policy, with users and roles by their unique ids. */
   readonly policy?: string;
   readonly cors?: readonly CorsRule[];
@@ -77,7 +75,7 @@ export interface BucketRow {
 /** Buckets, by their name. */
 export const bucketTable = defineTable<BucketRow>({
   name: 'bucket',
-  sinceSchema: 1,
+  sinceSchema: 9,
   secret: 'bucket-key',
   backup: 'sync',
   isDeciding: true,
@@ -123,13 +121,12 @@ export interface EarlierKey {
 export interface ObjectRow {
   /** Identifies the stored content, or the part list of a multipart object. */
   readonly generation: string;
-  /** The checksum of that content as it is stored, for backups. Absent in rows of earlier releases. */
-  readonly gmac?: string;
+  /** The checksum of that content as it is stored, for backups. */
+  readonly gmac: string;
   readonly size: number;
   readonly modified: number;
   readonly wrap: Wrap;
-  /** Absent, and unknown, in rows of earlier releases. */
-  readonly earlier?: readonly EarlierKey[];
+  readonly earlier: readonly EarlierKey[];
   readonly head: string;
   /** Set if `head` was changed after the write: 32 hexadecimal digits that replace the generation in its binding. */
   readonly headId?: string;
@@ -145,7 +142,7 @@ export interface ObjectRow {
 }
 
 /** What a copied object or part remembers of its source. */
-export interface CopiedFrom extends Pick<ObjectRow, 'earlier'> {
+export interface CopiedFrom extends Partial<Pick<ObjectRow, 'earlier'>> {
   /** For a copy onto itself, the source's `attributesOf`. If-Match then requires that they are unchanged. */
   readonly self?: string;
 }
@@ -157,7 +154,7 @@ export const attributesOf = ({ headId, generation, lock }: ObjectRow): string =>
 /** The current version of each object: `<bucket>/<key>`. */
 export const objectTable = defineTable<ObjectRow>({
   name: 'object',
-  sinceSchema: 1,
+  sinceSchema: 9,
   secret: 'data-key',
   backup: 'async',
   isDeciding: false,
@@ -177,7 +174,7 @@ export const bucketsByAccount = defineIndex<Pick<BucketRow, 'region' | 'created'
       [bucketByAccountRowId(account, id), { region, created }],
     ]),
   ],
-  sinceSchema: 1,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,
@@ -222,7 +219,7 @@ export const contentFile = ({
   path: place ? `objects/packs/${place.pack}` : `objects/${generation.slice(0, 2)}/${generation}`,
   range: place ?? 'whole',
   isList: parts !== undefined,
-  ...(gmac && { gmac }),
+  gmac,
   ...(place ? { generation } : { sizes: sealedSizes(parts?.list ?? size) }),
 });
 

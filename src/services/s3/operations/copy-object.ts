@@ -114,8 +114,7 @@ export const copyObject = operation<Input>('CopyObject', {
     const { source, content } = await openSource(input.source, target.from, call, s3);
     try {
       const { size, wrap } = source.row.value;
-      const { hasDefaultEncryption = false } = bucket.value;
-      if (hasDefaultEncryption && wrap.by === 's3-root' && encryption.algorithm === 'AES256')
+      if (bucket.value.hasDefaultEncryption && wrap.by === 's3-root' && encryption.algorithm === 'AES256')
         checkChanges(input, target);
       if (size > SOURCE_MAX)
         throw invalidRequest(

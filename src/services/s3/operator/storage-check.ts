@@ -22,8 +22,6 @@ const output = structure(
     Failure: text,
     Total: usage,
     Done: usage,
-    /** The number of SSE-KMS and SSE-C objects without a checksum. Only their names, sizes and headers were checked. */
-    Unread: count,
     Damaged: count,
     /** The damaged objects. The list may be truncated; `Damaged` has the total. */
     Problems: listOf(structure({ Object: text, What: text })),
@@ -59,14 +57,13 @@ export const describeStorageCheck = (check: StorageCheck) =>
       const { state } = check;
       if (state === undefined)
         throw new ServiceError('NotFoundException', 'Nothing was checked since the server started.');
-      const { started, ended, failure, total, done, unread, damaged, problems } = state;
+      const { started, ended, failure, total, done, damaged, problems } = state;
       return {
         Started: isoTime(started),
         ...(ended !== undefined && { Ended: isoTime(ended) }),
         ...(failure !== undefined && { Failure: failure }),
         Total: { Objects: total.objects, Bytes: total.bytes },
         Done: { Objects: done.objects, Bytes: done.bytes },
-        Unread: unread,
         Damaged: damaged,
         Problems: problems.map(({ object, what }) => ({ Object: object, What: what })),
       };

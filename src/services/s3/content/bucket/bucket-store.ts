@@ -26,7 +26,7 @@ interface UnusedContent {
 /** The id is the generation of an upload, or random for released content. A restore fills a new prefix, which has none. */
 export const unusedContentTable = defineTable<UnusedContent>({
   name: 'unused-content',
-  sinceSchema: 7,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'never',
   isDeciding: false,

@@ -22,7 +22,7 @@ export interface Claim extends Marker {
 /** One row, if the content is in a bucket. Backups leave it out, so a restored server has no claim to the prefix. */
 export const claimTable = defineTable<Claim>({
   name: 'content-claim',
-  sinceSchema: 7,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'never',
   isDeciding: false,
@@ -34,7 +34,7 @@ export const claimTable = defineTable<Claim>({
 /** The stores that have ever had this server's content, by endpoint. `since` is in milliseconds since the epoch. */
 export const contentProviderTable = defineTable<{ readonly since: number }>({
   name: 'content-provider',
-  sinceSchema: 7,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

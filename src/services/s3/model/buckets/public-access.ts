@@ -57,7 +57,7 @@ export interface AccountBlock {
 /** Block Public Access for all buckets of an account: `<account>`. */
 export const accountBlockTable = defineTable<AccountBlock>({
   name: 'public-access-block',
-  sinceSchema: 1,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'sync',
   isDeciding: true,

@@ -93,12 +93,7 @@ export async function joinParts(
 
   const generation = s3.content.newName();
   const binding = bindingOf(bucket.id, key, generation);
-  const parts = found.map(({ generation: name, number, size: bytes, row: { value } }) => ({
-    generation: name,
-    ...(value.gmac && { gmac: value.gmac }),
-    number,
-    size: bytes,
-  }));
+  const parts = found.map(({ row: _row, checksum: _checksum, ...listed }) => listed);
   const values = kind?.type === 'COMPOSITE' ? found.map((part) => part.checksum?.value ?? '') : [];
   const sums = checksum && { sums: sealPartSums(objectKey, binding, { ...checksum, parts: values }) };
   const list = encodePartList({ parts, ...sums });
@@ -162,7 +157,7 @@ async function findParts(
       await checkUnchanged(upload, number, part, rows);
       throw invalidPart(number, etag);
     }
-    const { generation, size } = part.value;
+    const { generation, gmac, size } = part.value;
     const head = openPartHead(objectKey, bindingOf(bucket.id, key, generation), part.value.head);
     const { algorithm } = upload.value.checksum ?? {};
     if (checksum && algorithm !== undefined && checksum.algorithm !== algorithm)
@@ -174,7 +169,7 @@ async function findParts(
       checksum === undefined || (algorithm !== undefined && checksum.value === head.checksum?.value);
     if (head.etag !== etag || !isMatch) throw invalidPart(number, etag);
     if (size < PART_MIN && index < named.length - 1) throw entityTooSmall(number, etag, size, PART_MIN);
-    found.push({ generation, number, size, checksum: head.checksum, row: part });
+    found.push({ generation, gmac, number, size, checksum: head.checksum, row: part });
   }
   return found;
 }
@@ -191,7 +186,7 @@ async function checkUnchanged(
   throw new StoreError('conflict', `part ${number} has changed`);
 }
 
-/** Returns the default algorithm if all parts have its checksum. Parts stored by an earlier release may not. */
+/** Returns the default algorithm if all parts have its checksum. A client may have chosen another for a part. */
 const defaultChecksum = (parts: readonly FoundPart[]): UploadChecksum | undefined =>
   parts.every(({ checksum }) => checksum?.algorithm === DEFAULT_ALGORITHM)
     ? { algorithm: DEFAULT_ALGORITHM, type: 'FULL_OBJECT' }

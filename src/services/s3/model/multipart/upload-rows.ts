@@ -16,7 +16,7 @@ export interface UploadRow {
   readonly created: number;
   /** Set if an object with this key existed when the upload began. */
   readonly existed?: true;
-  /** The ARN of the caller that began the upload, or the account of a root. Absent if anonymous, and in rows of 0.2. */
+  /** The ARN of the caller that began the upload, or the account of a root. Absent if anonymous. */
   readonly initiator?: string;
   readonly wrap: Wrap;
   readonly head: string;
@@ -29,7 +29,7 @@ export interface UploadRow {
 /** Multipart uploads in progress: `<bucket>/<key>`, U+0001, `<upload id>`. */
 export const uploadTable = defineTable<UploadRow>({
   name: 'upload',
-  sinceSchema: 5,
+  sinceSchema: 9,
   secret: 'data-key',
   backup: 'async',
   isDeciding: false,
@@ -43,7 +43,7 @@ export type StoredUpload = Stored<UploadRow>;
 export interface PartRow extends CopiedFrom {
   readonly generation: string;
   /** See `ObjectRow.gmac`. */
-  readonly gmac?: string;
+  readonly gmac: string;
   readonly size: number;
   readonly modified: number;
   readonly head: string;
@@ -52,7 +52,7 @@ export interface PartRow extends CopiedFrom {
 /** Their parts: `<row of the upload>/<part number>`. */
 export const partTable = defineTable<PartRow>({
   name: 'upload-part',
-  sinceSchema: 5,
+  sinceSchema: 9,
   secret: 'none',
   backup: 'async',
   isDeciding: false,

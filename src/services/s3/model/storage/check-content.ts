@@ -1,8 +1,8 @@
-/** Verifies the content of an object as far as possible without KMS or a customer-provided key. */
+/** Verifies the content of an object without KMS or a customer-provided key. */
 import type { Call } from '../../../../core/call.ts';
 import { Gmac } from '../../../../core/gcm.ts';
 import type { Content } from '../../envelope/content.ts';
-import { HEADER_SIZE, MANIFEST_MAX, manifestOffset, parseHeader } from '../../envelope/layout.ts';
+import { MANIFEST_MAX, manifestOffset } from '../../envelope/layout.ts';
 import { altered } from '../../envelope/object-errors.ts';
 import type { ObjectKey } from '../../envelope/object-key.ts';
 import { ObjectReader, type ObjectToRead } from '../../envelope/reader.ts';
@@ -16,35 +16,31 @@ import type { NamedContent } from './content-rows.ts';
 /** Receives the number of bytes just read. It may delay in order to throttle the check. */
 export type Progress = (bytes: number) => Promise<void>;
 
-type CheckedFile = ObjectToRead & { readonly gmac: string | undefined };
+type CheckedFile = ObjectToRead & { readonly gmac: string };
 
 const READ_BYTES = 1024 * 1024;
 
-/**
- * Rejects if the object is damaged or missing. Resolves with true if every byte was verified, and with false under
- * SSE-KMS and SSE-C if an earlier release recorded no checksum. Only names, minimum sizes and headers are checked then.
- */
+/** Rejects if any byte of the object is damaged or missing. */
 export async function checkContent(
   { key, value }: NamedContent,
   bucket: StoredBucket,
   call: Pick<Call, 'caller' | 'region'>,
   s3: S3,
   progress: Progress,
-): Promise<boolean> {
+): Promise<void> {
   const row: StoredObject = { id: `${bucket.id}/${key}`, version: 0, mac: '', value };
   const described = await openHead(bucket, key, row, s3);
   const { wrap, size, parts, generation } = value;
   if (wrap.by === 's3-root') {
-    await readAll(await openObject(bucket, key, described, call, s3), size, progress);
-    return true;
+    return readAll(await openObject(bucket, key, described, call, s3), size, progress);
   }
   const files = await filesOf(bucket, key, row, s3);
   if (wrap.by === 'customer' || wrap.outer === undefined) {
     for (const file of files) {
-      await (file.gmac === undefined ? checkForm(file) : compareChecksum(file, progress));
+      await compareChecksum(file, progress);
       await progress(file.size);
     }
-    return files.every(({ gmac }) => gmac !== undefined);
+    return;
   }
   const binding = bindingOf(bucket.id, key, parts?.upload ?? generation);
   const context = { [CONTEXT_KEY]: bucketArn(bucket.id) };
@@ -54,7 +50,6 @@ export async function checkContent(
   } finally {
     outer.erase();
   }
-  return true;
 }
 
 async function filesOf(
@@ -115,16 +110,4 @@ async function compareChecksum(
   }
   if (digest.digest() !== gmac)
     throw altered(binding.generation, 'it does not match the checksum of its upload');
-}
-
-async function checkForm({ stored, binding, size }: ObjectToRead): Promise<void> {
-  const source = await stored.open();
-  try {
-    const start = await source.fill(Buffer.alloc(HEADER_SIZE), 0);
-    if (parseHeader(start) === undefined) throw altered(binding.generation, 'it has no valid object header');
-    const end = await source.fill(Buffer.alloc(1), manifestOffset(size));
-    if (end.length === 0) throw altered(binding.generation, 'it ends too early');
-  } finally {
-    await source.close();
-  }
 }

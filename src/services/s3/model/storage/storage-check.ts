@@ -27,8 +27,6 @@ export interface CheckState {
   readonly failure?: string;
   readonly total: Usage;
   readonly done: Usage;
-  /** The number of objects for which only name, size and header could be checked. */
-  readonly unread: number;
   readonly damaged: number;
   /** The damaged objects, up to PROBLEMS_MAX. */
   readonly problems: readonly Problem[];
@@ -64,7 +62,7 @@ export class StorageCheck {
   start(call: Pick<Call, 'caller' | 'region'>): boolean {
     if (this.#state !== undefined && this.#state.ended === undefined) return false;
     const none = { objects: 0, bytes: 0 };
-    const counts = { total: none, done: none, unread: 0, damaged: 0, problems: [] };
+    const counts = { total: none, done: none, damaged: 0, problems: [] };
     const state: Mutable<CheckState> = { started: this.#now(), ...counts };
     this.#state = state;
     this.#lastPause = performance.now();
@@ -107,8 +105,7 @@ export class StorageCheck {
     const bucket = await getBucket(s3.rows, content.bucket);
     if (bucket === undefined) return;
     try {
-      const isRead = await this.#withEngine(() => checkContent(content, bucket, call, s3, progress));
-      if (!isRead) state.unread += 1;
+      await this.#withEngine(() => checkContent(content, bucket, call, s3, progress));
     } catch (error) {
       s3.reclaimer.checkOpen();
       // An outage says nothing about the object.

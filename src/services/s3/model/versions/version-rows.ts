@@ -21,7 +21,7 @@ export type VersionRow = ObjectRow | MarkerRow;
 /** Their older versions, and delete markers: services/s3/model/versions/version-rows.ts. */
 export const versionTable = defineTable<VersionRow>({
   name: 'object-version',
-  sinceSchema: 6,
+  sinceSchema: 9,
   secret: 'data-key',
   backup: 'async',
   isDeciding: false,

@@ -1,0 +1,48 @@
+/** Refuses folders from before commit 3af76ff0, without creating or changing a file: docs/decisions/compatibility.md. */
+import { existsSync } from 'node:fs';
+import { open, readdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { EarlierFormError } from '../core/earlier-form.ts';
+import {
+  HEADER_SIZE,
+  isEarlierSegment,
+  segmentPath,
+  segmentsAmong,
+} from '../platform/audit/journal/segment-file.ts';
+import { openReadOnly } from '../platform/database/sqlite/inspect.ts';
+import { isEarlierSchema, schemaOf } from '../platform/database/sqlite/migrate.ts';
+import { Reads } from '../platform/database/sqlite/reads.ts';
+import { journalPath, storePath } from '../platform/files/data-files.ts';
+import { hasEarlierRows } from './earlier-rows.ts';
+
+/**
+ * Rejects with EarlierFormError if a data folder has a database, a row or a journal in an earlier form. A part that is
+ * missing or unreadable passes, because the code that opens it explains the failure, and repeats the check.
+ */
+export async function refuseEarlierFolder(data: string, what = `the data folder ${data}`): Promise<void> {
+  for (const check of [hasEarlierStore, hasEarlierJournal])
+    if (await check(data).catch(() => false)) throw new EarlierFormError(what);
+}
+
+/** Throws EarlierFormError for a backup from before repositories existed. */
+export function refuseEarlierBackup(folder: string): void {
+  if (existsSync(join(folder, 'manifest.json'))) throw new EarlierFormError(`the backup ${folder}`);
+}
+
+async function hasEarlierStore(data: string): Promise<boolean> {
+  using db = openReadOnly(storePath(data), true);
+  if (isEarlierSchema(schemaOf(db))) return true;
+  const reads = new Reads(db);
+  return await hasEarlierRows({
+    get: async (table, id) => reads.get(table, id),
+    scan: async (table, prefix, options) => reads.scan(table, prefix, options),
+  });
+}
+
+/** No segment has a lower version than the one before it, so the oldest decides. */
+async function hasEarlierJournal(data: string): Promise<boolean> {
+  const [first] = segmentsAmong(await readdir(journalPath(data)));
+  if (first === undefined) return false;
+  await using file = await open(segmentPath(journalPath(data), first, 'log'));
+  return isEarlierSegment((await file.read(Buffer.alloc(HEADER_SIZE), 0, HEADER_SIZE, 0)).buffer);
+}
