@@ -191,8 +191,7 @@ Stores of type \`EXTERNAL_KEY_STORE\` have [a page of their own](../use/external
 - A principal can have 1,000 grants on one key. A grant for a service, or with the constraint \`SourceArn\`,
   is stored and listed but allows nothing, because no service here uses keys on its own behalf. S3 uses its
   caller's permissions.
-- Policies are evaluated as on AWS ([policy-decide.md](../use/policy-decide.md)). In a data folder created by 0.1, they apply
-  to an account's root user only after the operator enables that ([operating.md](../operate/operating.md)).
+- Policies are evaluated as on AWS ([policy-decide.md](../use/policy-decide.md)).
 - \`RotateKeyOnDemand\` is complete when it returns, so \`GetKeyRotationStatus\` never shows an
   \`OnDemandRotationStartDate\` and no \`ConflictException\` arises.
 - A successful import uses up its import token. Reusing the token fails with \`InvalidImportTokenException\`.

@@ -12,15 +12,15 @@ import {
 import { openReadOnly } from '../platform/database/sqlite/inspect.ts';
 import { isEarlierSchema, schemaOf } from '../platform/database/sqlite/migrate.ts';
 import { Reads } from '../platform/database/sqlite/reads.ts';
-import { journalPath, storePath } from '../platform/files/data-files.ts';
+import { journalPath, objectsPath, storePath } from '../platform/files/data-files.ts';
 import { hasEarlierRows } from './earlier-rows.ts';
 
 /**
- * Rejects with EarlierFormError if a data folder has a database, a row or a journal in an earlier form. A part that is
+ * Rejects with EarlierFormError if a data folder has a part in an earlier form. A part that is
  * missing or unreadable passes, because the code that opens it explains the failure, and repeats the check.
  */
 export async function refuseEarlierFolder(data: string, what = `the data folder ${data}`): Promise<void> {
-  for (const check of [hasEarlierStore, hasEarlierJournal])
+  for (const check of [hasEarlierStore, hasEarlierJournal, hasRemovedObjects])
     if (await check(data).catch(() => false)) throw new EarlierFormError(what);
 }
 
@@ -38,6 +38,10 @@ async function hasEarlierStore(data: string): Promise<boolean> {
     scan: async (table, prefix, options) => reads.scan(table, prefix, options),
   });
 }
+
+/** Nothing deletes this folder any more, so the content of deleted objects would stay in it. */
+const hasRemovedObjects = async (data: string): Promise<boolean> =>
+  existsSync(join(objectsPath(data), 'removed'));
 
 /** No segment has a lower version than the one before it, so the oldest decides. */
 async function hasEarlierJournal(data: string): Promise<boolean> {

@@ -82,6 +82,12 @@ test('a folder whose journal begins with a segment of version 1 is refused', asy
   await check(2);
 });
 
+test('a folder that still keeps the content of deleted objects is refused', async (t) => {
+  const data = await temporaryFolder(t);
+  await mkdir(join(data, 'objects', 'removed'), { recursive: true });
+  await assert.rejects(refuseEarlierFolder(data), EarlierFormError);
+});
+
 const MARK = ['setting', 'policy-enforcement', { since: 0 }] as const;
 const object = { generation: '', gmac: '', earlier: [] };
 const hsmBackup = { hostOpens: false, changes: {} };

@@ -81,7 +81,7 @@ const extensionFields = struct({
   usageQuorum: u8,
 });
 
-/** The end of a record. It has no presence flag, so a record without it is the same as in earlier versions. */
+/** The end of a record. It has no presence flag, so it costs nothing in a record without it. */
 const trailing = <T>(field: Field<T>): OptionalField<T> => ({
   optional: true,
   write(writer, value) {

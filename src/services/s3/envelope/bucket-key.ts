@@ -14,7 +14,7 @@ const HEAD = 'lockholm/object-head/1';
 const PARTS = 'lockholm/object-parts/1';
 
 export interface ObjectHead {
-  /** The algorithm and type of the object's checksum. Absent from objects written by earlier releases. */
+  /** The algorithm and type of the object's checksum. Absent if it has none. */
   readonly checksum?: ChecksumKind;
   /** 32 hexadecimal digits: the MD5 of the plaintext under SSE-S3, random under SSE-KMS. */
   readonly etag: string;

@@ -21,7 +21,7 @@ export interface Manifest {
   readonly size: number;
   /** Hexadecimal. Absent if it was not computed. */
   readonly md5?: string;
-  /** Absent if an earlier release wrote the object and the client sent no checksum. */
+  /** Absent if it was not computed. */
   readonly checksum?: Checksum;
 }
 
