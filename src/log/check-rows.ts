@@ -1,13 +1,12 @@
 /** Starts the comparison of deciding rows with the journal: docs/decisions/fresh-rows.md. */
 
-import { backupTable } from '../backup/record.ts';
 import { DAY_MS } from '../core/clock.ts';
 import { declarationTable } from '../custody/declarations.ts';
 import type { FreshRows } from '../platform/audit/fresh-rows/fresh-rows.ts';
 import { repeat } from '../platform/audit/postgres/leader-work.ts';
 import { accountTable } from '../platform/auth/accounts.ts';
 import type { FrontRows, Rows } from '../platform/database/rows-contract.ts';
-import { settingTable } from '../platform/database/table.ts';
+import { settingTable, type Table } from '../platform/database/table.ts';
 import { actionTable } from '../platform/service/custodians/actions.ts';
 import { rulesTable } from '../platform/service/custodians/rules.ts';
 import type { StartContext, StoreAndJournal } from '../server/front/store-and-journal.ts';
@@ -20,7 +19,6 @@ const NEEDED_TO_ACCEPT = [
   sharedSettingsTable,
   accountTable,
   declarationTable,
-  backupTable,
   rulesTable,
   actionTable,
 ];
@@ -28,11 +26,19 @@ const NEEDED_TO_ACCEPT = [
 const COMPARE_TICK_MS = 10_000;
 const SAVE_TICK_MS = 1000;
 
-/** Compares the rows that the rest of a start needs. Call it after `domain.start`. */
-export async function checkRowsAtStart(freshRows: FreshRows, rows: Rows, isRestored: boolean): Promise<void> {
+/**
+ * Compares the rows that the rest of a start needs. `laterTables` are those among them that this folder cannot import.
+ * Call it after `domain.start`.
+ */
+export async function checkRowsAtStart(
+  freshRows: FreshRows,
+  rows: Rows,
+  laterTables: readonly Table<object>[],
+  isRestored: boolean,
+): Promise<void> {
   if (isRestored) await freshRows.trust(freshRows.tables.filter(({ backup }) => backup === 'never'));
   await requireHistory(freshRows, rows);
-  await freshRows.compare(NEEDED_TO_ACCEPT);
+  await freshRows.compare([...NEEDED_TO_ACCEPT, ...laterTables]);
 }
 
 /**

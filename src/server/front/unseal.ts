@@ -1,6 +1,7 @@
 /** The second step of starting the front. After it, keys can be used and rows can be verified. */
 
 import { readFile } from 'node:fs/promises';
+import { backupTable } from '../../backup/record.ts';
 import { readRestoreMark, verifyRestored } from '../../backup/restore/mark.ts';
 import { moveJournal } from '../../backup/restore/target-store.ts';
 import type { Log } from '../../core/log.ts';
@@ -60,7 +61,7 @@ export async function unseal(
   }
   const declarations = closing.adopt(await audit.openDeclarations(rows), (open) => open.close());
   await domain.start(rows, restore !== undefined);
-  await checkRowsAtStart(freshRows, rows, restore !== undefined);
+  await checkRowsAtStart(freshRows, rows, [backupTable], restore !== undefined);
   const ownRoots =
     settings.attestationRoots === null ? undefined : await readFile(settings.attestationRoots, 'utf8');
   const sharedSettings = postgres && (await SharedSettings.open(live, rows, ownRoots, log));

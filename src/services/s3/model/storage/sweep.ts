@@ -26,7 +26,7 @@ export interface SweepResult {
   readonly missing: readonly string[];
 }
 
-/** Earlier releases deleted the rows of used parts only after completion, so a remaining row may name content in use. */
+/** Makes `dropParts` delete rows only, for callers that have removed the content already or may not remove any yet. */
 export const KEEP_CONTENT = { release: () => ({}), remove: () => undefined };
 
 /** Returns the part files of a multipart object. Rejects if its part list cannot be read. */
