@@ -29,14 +29,6 @@ groups:
           summary: More than 1% of calls fail through a fault of the server.
           description: The dashboard shows their operations and error codes, and the log has the cause of each. If engine queues
             are long, the server is overloaded.
-      - alert: LockholmSealed
-        expr: lockholm_problem{kind="Sealed"} == 1
-        for: 2m
-        labels:
-          severity: critical
-        annotations:
-          summary: The server is sealed, and waits for its custodians or for the program of a slot.
-          description: "`lockholm seal show` says what it waits for. Custodians send their shares with `lockholm unseal`."
       - alert: LockholmStarting
         expr: lockholm_problem{kind="Starting"} == 1
         for: 10m
@@ -71,14 +63,6 @@ groups:
           summary: The journal cannot be written, so every call fails.
           description: Find the cause in the log. If the disk is full, free some space; the next successful call ends the problem.
             After an I/O error, repair the disk and restart the server.
-      - alert: LockholmStartedOnRefusedRows
-        expr: lockholm_problem{kind="StartedOnRefusedRows"} == 1
-        for: 0m
-        labels:
-          severity: critical
-        annotations:
-          summary: The server started on rows that contradict the journal, so it serves only its operator.
-          description: Follow `lockholm rows check`, then restart the server.
       - alert: LockholmDiskFull
         expr: lockholm_problem{kind="DiskFull"} == 1
         for: 0m
@@ -97,6 +81,22 @@ groups:
           summary: An engine does not answer, so keys cannot be used.
           description: The server restarts it automatically. If the problem lasts, look for `child-restart` in the log, and check
             whether the machine has run out of memory.
+      - alert: LockholmSealed
+        expr: lockholm_problem{kind="Sealed"} == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: The server is sealed, and waits for its custodians or for the program of a slot.
+          description: "`lockholm seal show` says what it waits for. Custodians send their shares with `lockholm unseal`."
+      - alert: LockholmStartedOnRefusedRows
+        expr: lockholm_problem{kind="StartedOnRefusedRows"} == 1
+        for: 0m
+        labels:
+          severity: critical
+        annotations:
+          summary: The server started on rows that contradict the journal, so it serves only its operator.
+          description: Follow `lockholm rows check`, then restart the server.
       - alert: LockholmHsmTampered
         expr: lockholm_problem{kind="HsmTampered"} == 1
         for: 0m
@@ -124,15 +124,6 @@ groups:
         annotations:
           summary: The TLS certificate in use is expired or otherwise invalid, so clients refuse to connect.
           description: Check the clock, then replace the files of `tls-cert` and `tls-key`. The server loads them within seconds.
-      - alert: LockholmSealSlotFailing
-        expr: lockholm_problem{kind="SealSlotFailing"} == 1
-        for: 5m
-        labels:
-          severity: critical
-        annotations:
-          summary: The program or device of a slot does not open the seal, so the next start may stay sealed.
-          description: "`lockholm seal show --check` tries it again, and says why it fails. Do not restart the server until it
-            works, or until another slot is added and proved."
       - alert: LockholmKeyStoreUnusable
         expr: lockholm_problem{kind="KeyStoreUnusable"} == 1
         for: 5m
@@ -142,15 +133,6 @@ groups:
           summary: A custom key store has failed to connect, so its keys cannot be used.
           description: "`lockholm status` shows the error code. The tenant disconnects the store, follows
             docs/use/custom-key-store.md or external-key-store.md for that code, and connects it again."
-      - alert: LockholmExternalKeyStoreFailing
-        expr: lockholm_problem{kind="ExternalKeyStoreFailing"} == 1
-        for: 5m
-        labels:
-          severity: warning
-        annotations:
-          summary: The latest call to the proxy of a connected external key store has failed.
-          description: The log has the endpoint and the cause. Check the network and `xks-allow-list`, and tell the tenant, who
-            runs the proxy.
       - alert: LockholmDeviceUnusable
         expr: lockholm_problem{kind="DeviceUnusable"} == 1
         for: 2m
@@ -178,16 +160,6 @@ groups:
           summary: The bucket that has the content of objects does not answer, or refuses requests.
           description: S3 answers 503 when it needs content; the other services are not affected. Check the store, the network and
             the file in `--objects-credentials`. The server resumes automatically.
-      - alert: LockholmObjectBucketDisputed
-        expr: lockholm_problem{kind="ObjectBucketDisputed"} == 1
-        for: 5m
-        labels:
-          severity: warning
-        annotations:
-          summary: Nothing is deleted from the bucket, because another copy of this server may need its content.
-          description: The data folder was copied or moved, the machine was rebooted, or the marker in the bucket has changed.
-            Reads and writes are not affected. If no other copy will ever run again, run `lockholm storage claim` on
-            this server.
       - alert: LockholmVolumesFailing
         expr: lockholm_problem{kind="VolumesFailing"} == 1
         for: 1m
@@ -206,15 +178,6 @@ groups:
           summary: An attached volume could not be opened again after a restart.
           description: Look for `cannot be served` in the log. Usually its KMS key is disabled, its key store is disconnected or
             its grant was revoked. The tenant corrects that or detaches the volume; the server retries every minute.
-      - alert: LockholmVolumeBackupStale
-        expr: lockholm_problem{kind="VolumeBackupStale"} == 1
-        for: 60m
-        labels:
-          severity: critical
-        annotations:
-          summary: A volume or snapshot has not been backed up for more than a day.
-          description: Look for `not captured` in the log, and check that the repository is fast enough for the blocks that change
-            in a day. The server retries every ten minutes.
       - alert: LockholmNoLeader
         expr: lockholm_problem{kind="NoLeader"} == 1
         for: 1m
@@ -224,6 +187,15 @@ groups:
           summary: No node is known to lead, so rotations, deletions and other background work may have stopped.
           description: "`lockholm status` lists the nodes. A node can lead only if its clock is right and it can write to the
             database."
+      - alert: LockholmSealSlotFailing
+        expr: lockholm_problem{kind="SealSlotFailing"} == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: The program or device of a slot does not open the seal, so the next start may stay sealed.
+          description: "`lockholm seal show --check` tries it again, and says why it fails. Do not restart the server until it
+            works, or until another slot is added and proved."
       - alert: LockholmJournalTruncated
         expr: lockholm_problem{kind="JournalTruncated"} == 1
         for: 0m
@@ -250,25 +222,6 @@ groups:
         annotations:
           summary: Rows of the database were put back or removed, so calls that need them fail.
           description: Find out who can write to the database. `lockholm rows check` lists the rows, with the next steps.
-      - alert: LockholmStateUnreadable
-        expr: lockholm_problem{kind="StateUnreadable"} == 1
-        for: 5m
-        labels:
-          severity: critical
-        annotations:
-          summary: The state of HSMs, key stores and backups cannot be read, so their problems may be missed.
-          description: If an engine is unavailable, fix that first. Otherwise look in the log for a database error or a row that
-            is not authentic, and check whether the machine is overloaded.
-      - alert: LockholmBackupFailing
-        expr: lockholm_problem{kind="BackupFailing"} == 1
-        for: 5m
-        labels:
-          severity: critical
-        annotations:
-          summary: The backup repository cannot be written or pruned.
-          description: Check that its disk is mounted and has space, or that its bucket can be reached; `lockholm status` shows
-            the reason. The server then catches up. While it cannot be written, new key material is refused and changes
-            are in no backup.
       - alert: LockholmCheckpointFailing
         expr: lockholm_problem{kind="CheckpointFailing"} == 1
         for: 5m
@@ -288,67 +241,43 @@ groups:
           description: "Either the log was put back or rewritten, or the witness is wrong. Run `lockholm audit verify` with a
             checkpoint that you saved, and ask the other witnesses. If it was put back, revoked access works again:
             restore a backup, or accept the loss with `lockholm audit new-log`."
-      - alert: LockholmWitnessFailing
-        expr: lockholm_problem{kind="WitnessFailing"} == 1
-        for: 15m
+      - alert: LockholmVolumeBackupStale
+        expr: lockholm_problem{kind="VolumeBackupStale"} == 1
+        for: 60m
+        labels:
+          severity: critical
+        annotations:
+          summary: A volume or snapshot has not been backed up for more than a day.
+          description: Look for `not captured` in the log, and check that the repository is fast enough for the blocks that change
+            in a day. The server retries every ten minutes.
+      - alert: LockholmBackupFailing
+        expr: lockholm_problem{kind="BackupFailing"} == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: The backup repository cannot be written or pruned.
+          description: Check that its disk is mounted and has space, or that its bucket can be reached; `lockholm status` shows
+            the reason. The server then catches up. While it cannot be written, new key material is refused and changes
+            are in no backup.
+      - alert: LockholmStateUnreadable
+        expr: lockholm_problem{kind="StateUnreadable"} == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: The state of HSMs, key stores and backups cannot be read, so their problems may be missed.
+          description: If an engine is unavailable, fix that first. Otherwise look in the log for a database error or a row that
+            is not authentic, and check whether the machine is overloaded.
+      - alert: LockholmExternalKeyStoreFailing
+        expr: lockholm_problem{kind="ExternalKeyStoreFailing"} == 1
+        for: 5m
         labels:
           severity: warning
         annotations:
-          summary: A witness does not cosign the checkpoints. Approved actions may be refused.
-          description: Check its URL and key. After a restore, give it the new key from `lockholm audit checkpoint`. The server
-            retries each minute.
-      - alert: LockholmBackupStale
-        expr: lockholm_problem{kind="BackupStale"} == 1
-        for: 30m
-        labels:
-          severity: warning
-        annotations:
-          summary: There is no backup of the last hour, or of the last 26 hours without a repository.
-          description: Set up backups as docs/operate/backup.md describes. If they are set up, check that their target is mounted
-            and has space. If this disk fails, keys created since the last backup are lost, with all data under them.
-      - alert: LockholmBackupIncomplete
-        expr: lockholm_problem{kind="BackupIncomplete"} == 1
-        for: 30m
-        labels:
-          severity: warning
-        annotations:
-          summary: The latest keys and users of an HSM cluster may be missing from the backup.
-          description: "`lockholm status` shows why the cluster cannot be backed up. If it is locked, have its tenant unlock it."
-      - alert: LockholmReplicationAsynchronous
-        expr: lockholm_problem{kind="ReplicationAsynchronous"} == 1
-        for: 30m
-        labels:
-          severity: warning
-        annotations:
-          summary: PostgreSQL replicates asynchronously, so a failover can lose keys and undo revocations.
-          description: Set `synchronous_standby_names` on the primary, and fail over only to a synchronous standby.
-      - alert: LockholmCommitsLost
-        expr: lockholm_problem{kind="CommitsLost"} == 1
-        for: 0m
-        labels:
-          severity: warning
-        annotations:
-          summary: A loss of commits was accepted within the last seven days, so revoked rights may be valid again.
-          description: "`lockholm audit tail --event LostCommitsAccepted` shows when. Have every tenant repeat the revocations and
-            the disabling of keys from the time before the failover."
-      - alert: LockholmNotPromoted
-        expr: lockholm_problem{kind="NotPromoted"} == 1
-        for: 30m
-        labels:
-          severity: warning
-        annotations:
-          summary: The server was restored and not promoted, so it writes no backup and runs no HSM or timer.
-          description: If it replaces a lost server, promote it as docs/operate/backup.md describes. If this is a drill, stop it
-            when you are done.
-      - alert: LockholmAccountsSuspended
-        expr: lockholm_problem{kind="AccountsSuspended"} == 1
-        for: 30m
-        labels:
-          severity: warning
-        annotations:
-          summary: Accounts are still suspended after a restore.
-          description: The restore may have brought back access that was revoked. Review and resume each account as
-            docs/operate/backup.md describes.
+          summary: The latest call to the proxy of a connected external key store has failed.
+          description: The log has the endpoint and the cause. Check the network and `xks-allow-list`, and tell the tenant, who
+            runs the proxy.
       - alert: LockholmHsmUnavailable
         expr: lockholm_problem{kind="HsmUnavailable"} == 1
         for: 10m
@@ -358,6 +287,33 @@ groups:
           summary: An HSM is locked, halted, erased, unreachable, out of disk space or without its device.
           description: Its cluster works as long as another HSM is active. `lockholm status` shows the cause and the command that
             fixes it.
+      - alert: LockholmClusterCertificateExpiring
+        expr: lockholm_problem{kind="ClusterCertificateExpiring"} == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The certificate of an HSM cluster, or of its CA, expires within 90 days.
+          description: Inform the tenant now. After that date, clients and key stores refuse to connect to the cluster. Its
+            certificate cannot be replaced, so the tenant must re-encrypt its data under keys of a new cluster first.
+      - alert: LockholmObjectBucketDisputed
+        expr: lockholm_problem{kind="ObjectBucketDisputed"} == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Nothing is deleted from the bucket, because another copy of this server may need its content.
+          description: The data folder was copied or moved, the machine was rebooted, or the marker in the bucket has changed.
+            Reads and writes are not affected. If no other copy will ever run again, run `lockholm storage claim` on
+            this server.
+      - alert: LockholmReplicationAsynchronous
+        expr: lockholm_problem{kind="ReplicationAsynchronous"} == 1
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: PostgreSQL replicates asynchronously, so a failover can lose keys and undo revocations.
+          description: Set `synchronous_standby_names` on the primary, and fail over only to a synchronous standby.
       - alert: LockholmNodeLost
         expr: lockholm_problem{kind="NodeLost"} == 1
         for: 5m
@@ -402,15 +358,6 @@ groups:
         annotations:
           summary: The TLS certificate has less than 14 days and less than a quarter of its lifetime left.
           description: Find out why it was not renewed, and replace the files of `tls-cert` and `tls-key`. No restart is needed.
-      - alert: LockholmClusterCertificateExpiring
-        expr: lockholm_problem{kind="ClusterCertificateExpiring"} == 1
-        for: 10m
-        labels:
-          severity: warning
-        annotations:
-          summary: The certificate of an HSM cluster, or of its CA, expires within 90 days.
-          description: Inform the tenant now. After that date, clients and key stores refuse to connect to the cluster. Its
-            certificate cannot be replaced, so the tenant must re-encrypt its data under keys of a new cluster first.
       - alert: LockholmAuthenticationFailures
         expr: lockholm_problem{kind="AuthenticationFailures"} == 1
         for: 0m
@@ -482,3 +429,56 @@ groups:
           summary: Scheduled deletions are paused, because the clock jumped.
           description: Compare the clock with another one. If it is wrong, correct it. If it is right, run `lockholm clock
             acknowledge --yes`.
+      - alert: LockholmWitnessFailing
+        expr: lockholm_problem{kind="WitnessFailing"} == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: A witness does not cosign the checkpoints. Approved actions may be refused.
+          description: Check its URL and key. After a restore, give it the new key from `lockholm audit checkpoint`. The server
+            retries each minute.
+      - alert: LockholmCommitsLost
+        expr: lockholm_problem{kind="CommitsLost"} == 1
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: A loss of commits was accepted within the last seven days, so revoked rights may be valid again.
+          description: "`lockholm audit tail --event LostCommitsAccepted` shows when. Have every tenant repeat the revocations and
+            the disabling of keys from the time before the failover."
+      - alert: LockholmBackupStale
+        expr: lockholm_problem{kind="BackupStale"} == 1
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: There is no backup of the last hour, or of the last 26 hours without a repository.
+          description: Set up backups as docs/operate/backup.md describes. If they are set up, check that their target is mounted
+            and has space. If this disk fails, keys created since the last backup are lost, with all data under them.
+      - alert: LockholmBackupIncomplete
+        expr: lockholm_problem{kind="BackupIncomplete"} == 1
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: The latest keys and users of an HSM cluster may be missing from the backup.
+          description: "`lockholm status` shows why the cluster cannot be backed up. If it is locked, have its tenant unlock it."
+      - alert: LockholmNotPromoted
+        expr: lockholm_problem{kind="NotPromoted"} == 1
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: The server was restored and not promoted, so it writes no backup and runs no HSM or timer.
+          description: If it replaces a lost server, promote it as docs/operate/backup.md describes. If this is a drill, stop it
+            when you are done.
+      - alert: LockholmAccountsSuspended
+        expr: lockholm_problem{kind="AccountsSuspended"} == 1
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: Accounts are still suspended after a restore.
+          description: The restore may have brought back access that was revoked. Review and resume each account as
+            docs/operate/backup.md describes.

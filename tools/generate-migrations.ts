@@ -2,7 +2,7 @@
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { allTables } from '../src/operator/tables.ts';
+import { allTables } from '../src/operator/subsystems.ts';
 import { newestSchema } from '../src/platform/database/sqlite/migrate.ts';
 
 const folder = join(import.meta.dirname, '..', 'src/platform/database/sqlite/migrations');

@@ -1,15 +1,17 @@
-/** Writes the alert rules and their page from the table of problems, and the Grafana dashboard. */
+/** Writes the alert rules and their page from the problems that subsystems declare, and the Grafana dashboard. */
+
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { stringify } from 'yaml';
-import { type ProblemRow, problemKinds, problemRows } from '../src/operator/monitoring/problems.ts';
+import { allProblems } from '../src/operator/subsystems.ts';
+import type { ProblemText } from '../src/platform/service/problems.ts';
 
 const sumRate = (series: string, by: string, range = '$__rate_interval') =>
   `sum by (${by}) (rate(${series}[${range}]))`;
 const CALLS = 'lockholm_call_duration_seconds_count';
 
 /** The first three need an outside observer or a history, so the server cannot report them itself. */
-const alerts: readonly (ProblemRow & { readonly kind: string; readonly expr: string })[] = [
+const alerts: readonly (ProblemText & { readonly kind: string; readonly expr: string })[] = [
   {
     kind: 'Down',
     expr: 'up{job="lockholm"} == 0 or absent(up{job="lockholm"})',
@@ -39,10 +41,9 @@ const alerts: readonly (ProblemRow & { readonly kind: string; readonly expr: str
       'The dashboard shows their operations and error codes, and the log has the cause of each. ' +
       'If engine queues are long, the server is overloaded.',
   },
-  ...problemKinds.map((kind) => ({
-    ...problemRows[kind],
-    kind,
-    expr: `lockholm_problem{kind="${kind}"} == 1`,
+  ...allProblems.map((problem) => ({
+    ...problem,
+    expr: `lockholm_problem{kind="${problem.kind}"} == 1`,
   })),
 ];
 

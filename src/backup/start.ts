@@ -1,21 +1,29 @@
 /** Connects backups with the store, the journal and the services. */
 
 import { relative, sep } from 'node:path';
-import { lockholmVersion } from '../cli/version.ts';
 import { assertDefined } from '../core/ids.ts';
-import { tableNamed } from '../operator/tables.ts';
+import type { FileJournal } from '../platform/audit/journal/journal.ts';
+import type { Audit } from '../platform/audit/open-audit.ts';
+import type { Leader } from '../platform/database/leader.ts';
+import type { PostgresStore } from '../platform/database/postgres/store.ts';
+import type { FrontRows } from '../platform/database/rows-contract.ts';
+import type { Tables } from '../platform/database/table.ts';
 import { freeSpace } from '../platform/files/disk-space.ts';
+import { lockholmVersion } from '../platform/files/version.ts';
 import type { ClockGuard } from '../platform/jobs/clock-guard.ts';
 import type { ServiceHost } from '../platform/service/host.ts';
-import type { StartContext, StoreAndJournal } from '../server/front/store-and-journal.ts';
-import type { Unsealed } from '../server/front/unseal.ts';
+import type { EventParts } from '../platform/service/server-event.ts';
+import type { Domain } from '../seal/domain-keys/domain.ts';
+import type { CallSeal } from '../seal/state.ts';
 import type { ClusterImages } from '../services/cloudhsm/index.ts';
 import { keyTable } from '../services/kms/index.ts';
 import { ContentBucket, contentBucketOf } from '../services/s3/index.ts';
 import { backupBucket } from '../settings/backup.ts';
+import type { StartContext } from '../settings/start-context.ts';
 import type { VolumeClient } from '../volume-host/client.ts';
 import { BackupError } from './errors.ts';
 import { JournalSegments } from './nodes/journal-segments.ts';
+import type { NodeCommits } from './nodes/node-commits.ts';
 import { PROGRESS_ROW, progressTable } from './nodes/records.ts';
 import { SharedBackup } from './nodes/shared-backup.ts';
 import { listBackups } from './record.ts';
@@ -31,7 +39,19 @@ const MIN_FREE_BYTES = 2 * 1024 ** 3;
 /** This allows for the difference between the clocks of two nodes. */
 const RECENT_MS = 150_000;
 
-export interface BackupSiblings {
+interface BackupStart extends StartContext, Pick<BackupSource, 'store' | 'authenticator'> {
+  readonly seal: CallSeal;
+  readonly tables: Tables;
+  readonly rows: FrontRows;
+  readonly domain: Domain;
+  readonly postgres: PostgresStore | undefined;
+  readonly commits: CommitTracker | NodeCommits;
+  readonly node: string;
+  readonly leader: Leader;
+  readonly audit: Pick<Audit, 'journal'>;
+  readonly fileJournal: FileJournal | undefined;
+  readonly events: EventParts;
+  readonly retention: { backupNeeds(): number };
   readonly host: ServiceHost;
   readonly clusters: ClusterImages;
   readonly volumeHost: VolumeClient;
@@ -40,12 +60,10 @@ export interface BackupSiblings {
 }
 
 /** Creates the writers of the repository and of lone snapshots. The repository is not touched before `start`. */
-export async function bindBackup(
-  { settings, live, log, clock, closing, seal }: StartContext,
-  { store, postgres, commits, node, leader, audit, fileJournal, events, retention }: StoreAndJournal,
-  { domain, rows, authenticator }: Unsealed,
-  { host, clusters, volumeHost, guard, suspension }: BackupSiblings,
-) {
+export async function bindBackup(front: BackupStart) {
+  const { settings, live, log, clock, closing, seal, tables, domain, rows, authenticator } = front;
+  const { store, postgres, commits, node, leader, audit, fileJournal, events, retention } = front;
+  const { host, clusters, volumeHost, guard, suspension } = front;
   const { data, backup: path } = settings;
   const place = backupBucket(settings);
   const bucket = place && {
@@ -76,7 +94,7 @@ export async function bindBackup(
     captures: new Captures({ data, rows, clock, log, host: volumeHost, signal: stopping.signal, mayRemove }),
     bucket: objects && closing.adopt(new ContentBucket(objects, data), (open) => open.close()),
     isContinuous: path !== null,
-    tableNamed,
+    ...tables,
     lockholm: lockholmVersion(),
     passwordChanges: () => tracker?.passwordChanges ?? 0,
     timeline: () => suspension.restore?.value.id ?? '',
@@ -145,6 +163,8 @@ export async function bindBackup(
   }
 
   return {
+    settings,
+    clock,
     rows,
     path,
     continuous,

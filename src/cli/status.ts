@@ -1,8 +1,9 @@
 import type { Command } from 'commander';
 import { DAY_MS } from '../core/clock.ts';
-import { problemRows } from '../operator/monitoring/problems.ts';
 import type { Status } from '../operator/operations/get-status.ts';
+import { serverProblems } from '../operator/problems.ts';
 import { DATABASE_SILENT } from '../platform/database/catch-up.ts';
+import { lockholmVersion } from '../platform/files/version.ts';
 import { checkpointLines } from './audit/checkpoint.ts';
 import { EXIT_FAILURE, Failure } from './failure.ts';
 import { clustersText, keyStoresText } from './hsm-status.ts';
@@ -11,7 +12,6 @@ import { printFacts, printJson } from './output.ts';
 import { addServerOptions } from './program.ts';
 import { readableSize } from './progress.ts';
 import { sealAdvice } from './seal/show.ts';
-import { lockholmVersion } from './version.ts';
 
 interface Options {
   readonly data: string;
@@ -50,7 +50,7 @@ function showStatus(status: Status, { json, check }: Options): void {
 /** Prints the one problem that a node can report without its database, and returns the command's failure. */
 function showOutage({ json }: Options): Failure {
   const Kind = 'DatabaseUnavailable';
-  const { level, summary, advice } = problemRows[Kind];
+  const { level, summary, advice } = serverProblems.kinds[Kind];
   const Problems = [{ Kind, Level: level, Summary: summary, Detail: DATABASE_SILENT, Advice: advice }];
   if (json) printJson({ Problems });
   else printFacts([['problems', ...problemsText({ Problems })]]);

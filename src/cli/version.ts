@@ -1,14 +1,6 @@
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import type { Command } from 'commander';
-import { programFolder } from '../core/program-file.ts';
+import { lockholmVersion } from '../platform/files/version.ts';
 import { print, printJson } from './output.ts';
-
-/** Reads the version from package.json. */
-export function lockholmVersion(): string {
-  const text = readFileSync(join(programFolder, '..', 'package.json'), 'utf8');
-  return (JSON.parse(text) as { readonly version: string }).version;
-}
 
 const versionLine = (): string => `lockholm ${lockholmVersion()}, node ${process.versions.node}`;
 

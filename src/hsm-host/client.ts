@@ -1,9 +1,10 @@
 /** A node's connection with one host of HSMs, and the status that the host last reported of each HSM. */
 import type { Socket } from 'node:net';
 import { HsmError } from '../hsm/protocol/errors.ts';
-import { Link, routesOf } from '../hsm/protocol/link.ts';
-import type { Term } from '../platform/jobs/leader.ts';
+import { HsmLink } from '../hsm/protocol/link.ts';
+import type { Term } from '../platform/database/leader.ts';
 import type { FieldType } from '../wire/codec.ts';
+import { routesOf } from '../wire/link.ts';
 import type { Commits } from './last-commit.ts';
 import { type HsmStatus, type PeerRoute, toFront, toHost } from './messages.ts';
 
@@ -53,7 +54,7 @@ export class HostClient {
   #identity: string | undefined;
   #commits: Commits | undefined;
   #events: HostEvents | undefined;
-  #link: Link<ToHost> | undefined;
+  #link: HsmLink<ToHost> | undefined;
   #claim: { readonly term: Term; readonly made: Promise<unknown> } | undefined;
   #isRequested = false;
   #closed = false;
@@ -100,7 +101,7 @@ export class HostClient {
         return {};
       },
     });
-    const link: Link<ToHost> = new Link(socket, toHost, {
+    const link: HsmLink<ToHost> = new HsmLink(socket, toHost, {
       routes,
       deadlineMs: DEADLINE_MS,
       pauseWhenBlocked: this.machine !== undefined,
@@ -170,7 +171,7 @@ export class HostClient {
   }
 
   /** Learns the id of the machine, and then repeats the question as a ping until the link is closed. */
-  async #identify(link: Link<ToHost>): Promise<void> {
+  async #identify(link: HsmLink<ToHost>): Promise<void> {
     const reply = await link.call('identify', {}, PING_DEADLINE_MS).catch(() => undefined);
     if (this.#link !== link) return;
     if (reply === undefined || !MACHINE_ID.test(reply.machine)) return link.close();
@@ -186,7 +187,7 @@ export class HostClient {
     this.#events?.status(status);
   }
 
-  #lost(link: Link<ToHost>): void {
+  #lost(link: HsmLink<ToHost>): void {
     if (this.#link !== link) return;
     this.#forgetLink();
     this.#requestPair();

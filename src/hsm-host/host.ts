@@ -3,8 +3,9 @@
 import type { Socket } from 'node:net';
 import { TaskQueue } from '../core/task-queue.ts';
 import { HsmError } from '../hsm/protocol/errors.ts';
-import { Link, type Route, routesOf } from '../hsm/protocol/link.ts';
+import { HsmLink } from '../hsm/protocol/link.ts';
 import { modes } from '../hsm/protocol/values.ts';
+import { type Route, routesOf } from '../wire/link.ts';
 import { errorOrigin, type Log } from '../wire/process-log.ts';
 import { BackupFiles } from './backup-files.ts';
 import { BrokerProcess } from './broker/process.ts';
@@ -50,9 +51,9 @@ export class Host {
   /** The ids of removed HSMs. A `run` that was sent before the server recorded the removal must not start one again. */
   readonly #removed = new Set<string>();
   /** The connections of the server's nodes. */
-  readonly #nodes = new Set<Link<typeof toFront>>();
+  readonly #nodes = new Set<HsmLink<typeof toFront>>();
   /** The one that made the latest claim. */
-  #leader: Link<typeof toFront> | undefined;
+  #leader: HsmLink<typeof toFront> | undefined;
 
   constructor(options: HostOptions) {
     this.#options = options;
@@ -112,7 +113,7 @@ export class Host {
       },
       hasBackup: ({ backupId }) => ({ exists: this.#backups.has(backupId) }),
     });
-    const link: Link<typeof toFront> = new Link(socket, toFront, {
+    const link: HsmLink<typeof toFront> = new HsmLink(socket, toFront, {
       routes: routes.map((route) =>
         route && LEADER_CODES.has(route.code) ? this.#fenced(route, () => link) : route,
       ),
@@ -136,7 +137,7 @@ export class Host {
     for (const broker of this.#brokers.values()) broker.kill();
   }
 
-  #fenced(route: Route, link: () => Link<typeof toFront>): Route {
+  #fenced(route: Route, link: () => HsmLink<typeof toFront>): Route {
     const handle = (request: unknown): unknown => {
       if (this.#leader !== link()) throw new HsmError('not-allowed', 'another node of the server leads');
       return route.handle(request);
@@ -284,6 +285,6 @@ export class Host {
 }
 
 /** A node that does not answer is disconnected, so that it asks again instead of keeping an outdated status. */
-function sendStatus(node: Link<typeof toFront>, hsm: HostedHsm): void {
+function sendStatus(node: HsmLink<typeof toFront>, hsm: HostedHsm): void {
   node.call('status', hsm.status()).catch(() => node.close());
 }

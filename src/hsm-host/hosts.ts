@@ -1,7 +1,7 @@
 /** All hosts of a server's HSMs, as one node sees them (docs/decisions/hsm-hosts.md). */
 import { HsmError } from '../hsm/protocol/errors.ts';
 import { type HsmState, hsmStates } from '../hsm/protocol/values.ts';
-import type { Term } from '../platform/jobs/leader.ts';
+import type { Term } from '../platform/database/leader.ts';
 import type { HostClient, HostEvents, HostMessageName, HostReply, HostRequest } from './client.ts';
 import type { Commits } from './last-commit.ts';
 import { type HsmStatus, leaderMessages } from './messages.ts';

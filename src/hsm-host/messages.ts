@@ -1,11 +1,10 @@
 /**
- * Every message between a server and its HSM host, defined once for both (hsm/protocol/link.ts). The host manages files
+ * Every message between a server and its HSM host, defined once for both (wire/link.ts). The host manages files
  * and processes, but the list of HSMs is in the server's database, so the server repeats its `run` requests on each new
  * connection. No message contains key material in the clear.
  */
 
 import { auditHead, exportList, unwrappedList } from '../hsm/protocol/host-messages.ts';
-import { define, empty } from '../hsm/protocol/link.ts';
 import { isNetwork } from '../platform/api/http/trusted-proxies.ts';
 import {
   bytes,
@@ -21,6 +20,7 @@ import {
   u32,
   u64,
 } from '../wire/codec.ts';
+import { define, empty } from '../wire/link.ts';
 
 /**
  * The host uses ids as names of files and folders, so it verifies them: the server may be on another machine, and

@@ -7,6 +7,7 @@ import type { Socket } from 'node:net';
 import { createSecureContext, type SecureContext, TLSSocket } from 'node:tls';
 import { ConnectionLimit, sourceOf } from '../core/connection-limit.ts';
 import { MAX_FRAME } from '../wire/frames.ts';
+import { type Handlers, routesOf } from '../wire/link.ts';
 import { errorOrigin, type Log } from '../wire/process-log.ts';
 import { keyFingerprint, spkiOfKey } from './certificates.ts';
 import { lockedParts } from './files/open-store.ts';
@@ -26,7 +27,7 @@ import {
 import { useOperations } from './operations/use.ts';
 import { userOperations } from './operations/users.ts';
 import { HsmError, NOT_LOGGED_IN } from './protocol/errors.ts';
-import { type Handlers, Link, routesOf } from './protocol/link.ts';
+import { HsmLink } from './protocol/link.ts';
 import {
   ALPN,
   FIRST_APPLICATION_CODE,
@@ -207,7 +208,7 @@ export class ClientConnections {
       return session;
     };
     const handlers = { ...first, ...this.#afterLogin(loggedIn) } as Handlers<typeof messages>;
-    const link = new Link(
+    const link = new HsmLink(
       socket,
       {},
       {

@@ -6,13 +6,14 @@ import { createSecretKey, type KeyObject } from 'node:crypto';
 import { closeSync, readSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { FATAL_EXIT } from '../engine/protocol/ipc.ts';
+import { routesOf } from '../wire/link.ts';
 import { createLog, errorOrigin, type Log } from '../wire/process-log.ts';
 import { ClientConnections } from './client-connections.ts';
 import { approveByHost, removeMember } from './operations/cluster.ts';
 import { HsmError } from './protocol/errors.ts';
 import { toHost, toHsm } from './protocol/host-messages.ts';
 import { descriptors, type FromHsm, HOST_SECRET_SIZE, type ToHsm } from './protocol/ipc.ts';
-import { Link, routesOf } from './protocol/link.ts';
+import { HsmLink } from './protocol/link.ts';
 import { type HsmState, hsmStates } from './protocol/values.ts';
 import { HsmStateMachine } from './state-machine.ts';
 
@@ -25,7 +26,7 @@ for (const permission of ['fs.read', 'fs.write'] as const) process.permission.dr
 run(log, readHostSecret());
 
 function run(log: Log, hostSecret: KeyObject): void {
-  let host: Link<typeof toHost> | undefined;
+  let host: HsmLink<typeof toHost> | undefined;
   /** Those who wait for a socket to the broker. Any of the sockets will do. */
   const wantBroker = new Set<(socket: Socket) => void>();
   // Fails if the host has ended; this process then ends too.
@@ -77,7 +78,7 @@ function run(log: Log, hostSecret: KeyObject): void {
   send({ type: 'ready' });
 }
 
-function hostLink(socket: Socket, machine: HsmStateMachine): Link<typeof toHost> {
+function hostLink(socket: Socket, machine: HsmStateMachine): HsmLink<typeof toHost> {
   const routes = routesOf(toHsm, {
     start: (request) => done(() => machine.start(request)),
     describe: () => machine.describe(),
@@ -98,7 +99,7 @@ function hostLink(socket: Socket, machine: HsmStateMachine): Link<typeof toHost>
     exports: ({ after }) => ({ exports: machine.exports.page(after, () => machine.unlocked) }),
     stop: () => done(() => machine.stop()),
   });
-  return new Link(socket, toHost, {
+  return new HsmLink(socket, toHost, {
     routes,
     pauseWhenBlocked: true,
     failed: (error) => log('host-request-failed', errorOrigin(error)),

@@ -5,12 +5,14 @@ import { declarationTable } from '../custody/declarations.ts';
 import type { FreshRows } from '../platform/audit/fresh-rows/fresh-rows.ts';
 import { repeat } from '../platform/audit/postgres/leader-work.ts';
 import { accountTable } from '../platform/auth/accounts.ts';
+import type { Leader } from '../platform/database/leader.ts';
+import type { PostgresStore } from '../platform/database/postgres/store.ts';
 import type { FrontRows, Rows } from '../platform/database/rows-contract.ts';
 import { settingTable, type Table } from '../platform/database/table.ts';
 import { actionTable } from '../platform/service/custodians/actions.ts';
 import { rulesTable } from '../platform/service/custodians/rules.ts';
-import type { StartContext, StoreAndJournal } from '../server/front/store-and-journal.ts';
 import { sharedSettingsTable } from '../settings/shared-row.ts';
+import type { StartContext } from '../settings/start-context.ts';
 import { requireHistory } from './tree/anchor.ts';
 
 /** The end of a start and an approval read these, so a refusal of their rows would leave no way to accept them. */
@@ -22,6 +24,13 @@ const NEEDED_TO_ACCEPT = [
   rulesTable,
   actionTable,
 ];
+
+interface CheckedFront extends StartContext {
+  readonly rows: Rows;
+  readonly freshRows: FreshRows;
+  readonly leader: Leader;
+  readonly postgres: PostgresStore | undefined;
+}
 
 const COMPARE_TICK_MS = 10_000;
 const SAVE_TICK_MS = 1000;
@@ -68,11 +77,7 @@ export function followJournal(
 }
 
 /** Compares all rows in the background, now and daily. The leader also stores snapshots. */
-export function watchRows(
-  { log, closing }: StartContext,
-  { freshRows, leader }: StoreAndJournal,
-  rows: Rows,
-): void {
+export function watchRows({ log, closing, freshRows, leader, rows }: CheckedFront): void {
   const report = (error: Error) => log.warn('rows could not be compared with the journal', { error });
   const stopping = new AbortController();
   const { signal } = stopping;
@@ -101,7 +106,7 @@ export function watchRows(
 }
 
 /** Call it after the last commit. A single server then survives the loss of its journal without an alarm. */
-export async function saveRowStates({ log }: StartContext, { freshRows, postgres }: StoreAndJournal) {
+export async function saveRowStates({ log, freshRows, postgres }: CheckedFront) {
   await freshRows.log.flush();
   if (postgres === undefined && freshRows.log.hasUnsavedChanges)
     await freshRows.log.save().catch(notSaved(log));

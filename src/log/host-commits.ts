@@ -1,9 +1,9 @@
 /** Keeps a copy of the database away from the original's hosts: docs/formats/hsm-host.md, "The last commit". */
 import type { Commits } from '../hsm-host/last-commit.ts';
+import { outsideTerm } from '../platform/database/leader.ts';
 import type { PostgresStore } from '../platform/database/postgres/store.ts';
 import type { Rows } from '../platform/database/rows-contract.ts';
 import { settingTable } from '../platform/database/table.ts';
-import { outsideTerm } from '../platform/jobs/leader.ts';
 
 /** A copy that keeps running prunes the position of the host's commit. A row therefore records that it lacked one. */
 export const commitsForHosts = ({ commits }: Pick<PostgresStore, 'commits'>, rows: Rows): Commits => ({

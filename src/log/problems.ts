@@ -1,28 +1,120 @@
-/** The rows of ../monitoring/problems.ts for checkpoints and witnesses. */
-export const treeProblems = {
-  CheckpointFailing: {
-    level: 'critical',
-    minutes: 5,
-    summary: 'No checkpoints of the log are signed, so later changes to it could not be detected.',
-    advice:
-      'Run `lockholm audit verify`. If the journal or the database was changed or put back, treat it as an intrusion. ' +
-      'Restore a backup, or accept the journal as it is with `lockholm audit new-log`.',
+/** The problems of the journal, of its tree and of the rows that it vouches for. */
+
+import type { Clock } from '../core/clock.ts';
+import { DAY_MS } from '../core/clock.ts';
+import type { FreshRows } from '../platform/audit/fresh-rows/fresh-rows.ts';
+import { witnessName } from '../platform/audit/log-tree.ts';
+import type { Audit } from '../platform/audit/open-audit.ts';
+import type { Rows } from '../platform/database/rows-contract.ts';
+import type { Problems } from '../platform/service/problems.ts';
+import { listed } from '../platform/service/problems.ts';
+import { lossAcceptedAt } from './lost-commits.ts';
+import type { SharedJournal } from './shared-journal.ts';
+import type { ServerTree, TreeStatus } from './tree/tree.ts';
+
+export interface WatchedLog {
+  readonly clock: Clock;
+  readonly rows: Rows;
+  readonly audit: Pick<Audit, 'missingEntries' | 'needsRestart'>;
+  readonly freshRows: FreshRows;
+  readonly tree: ServerTree;
+  /** Present on a node. */
+  readonly shared: SharedJournal | undefined;
+}
+
+interface LogState {
+  readonly tree: TreeStatus;
+  /** In ms since the epoch; 0 if no loss of commits was ever accepted. */
+  readonly lossAccepted: number;
+}
+
+export const logProblems: Problems<WatchedLog, LogState> = {
+  read: async ({ tree, rows }) => ({ tree: await tree.status(), lossAccepted: await lossAcceptedAt(rows) }),
+  kinds: {
+    StartedOnRefusedRows: {
+      level: 'unready',
+      minutes: 0,
+      summary: 'The server started on rows that contradict the journal, so it serves only its operator.',
+      advice: 'Follow `lockholm rows check`, then restart the server.',
+      detect: ({ freshRows }) =>
+        freshRows.mode === 'held' ? 'rows of the database contradict the journal' : undefined,
+    },
+    JournalTruncated: {
+      level: 'critical',
+      minutes: 0,
+      summary: 'Entries were removed from the end of the journal before this start.',
+      advice:
+        'If you have the files, stop the server and put them back. Otherwise find out who removed them, ' +
+        'and compare the journal with your shipped copy.',
+      detect: ({ audit }) => (audit.missingEntries > 0 ? `${audit.missingEntries} entries` : undefined),
+    },
+    JournalTampered: {
+      level: 'critical',
+      minutes: 0,
+      summary: 'Events were forged in the database, or removed from it, within the last seven days.',
+      advice:
+        'Find out who can write to the database. `lockholm audit tail --event JournalTampered` shows when it happened, ' +
+        'and the table `lockholm.log_refused` has what was forged.',
+      detect: ({ clock, shared }) => inLastWeek(clock, shared?.journal.tamperedAt),
+    },
+    RowsRefused: {
+      level: 'critical',
+      minutes: 0,
+      summary: 'Rows of the database were put back or removed, so calls that need them fail.',
+      advice:
+        'Find out who can write to the database. `lockholm rows check` lists the rows, with the next steps.',
+      detect({ freshRows: { refused, mode }, audit }) {
+        if (refused.size > 0 || mode === 'held') return `${refused.size} found so far`;
+        return audit.needsRestart?.() ? 'last uses or counts, which a restart rebuilds' : undefined;
+      },
+    },
+    CheckpointFailing: {
+      level: 'critical',
+      minutes: 5,
+      summary: 'No checkpoints of the log are signed, so later changes to it could not be detected.',
+      advice:
+        'Run `lockholm audit verify`. If the journal or the database was changed or put back, treat it as an intrusion. ' +
+        'Restore a backup, or accept the journal as it is with `lockholm audit new-log`.',
+      detect: (_, state) => state?.tree.problem,
+    },
+    WitnessDisagrees: {
+      level: 'critical',
+      minutes: 0,
+      summary: 'A witness claims to have cosigned a log that this one does not extend.',
+      advice:
+        'Either the log was put back or rewritten, or the witness is wrong. Run `lockholm audit verify` with a checkpoint ' +
+        'that you saved, and ask the other witnesses. If it was put back, revoked access works again: restore a backup, ' +
+        'or accept the loss with `lockholm audit new-log`.',
+      detect: (_, stored) => witnessProblems(stored, true),
+    },
+    WitnessFailing: {
+      level: 'warning',
+      minutes: 15,
+      summary: 'A witness does not cosign the checkpoints. Approved actions may be refused.',
+      advice:
+        'Check its URL and key. After a restore, give it the new key from `lockholm audit checkpoint`. ' +
+        'The server retries each minute.',
+      detect: (_, stored) => witnessProblems(stored, false),
+    },
+    CommitsLost: {
+      level: 'warning',
+      minutes: 0,
+      summary:
+        'A loss of commits was accepted within the last seven days, so revoked rights may be valid again.',
+      advice:
+        '`lockholm audit tail --event LostCommitsAccepted` shows when. Have every tenant repeat the revocations ' +
+        'and the disabling of keys from the time before the failover.',
+      detect: ({ clock }, state) => inLastWeek(clock, state?.lossAccepted),
+    },
   },
-  WitnessDisagrees: {
-    level: 'critical',
-    minutes: 0,
-    summary: 'A witness claims to have cosigned a log that this one does not extend.',
-    advice:
-      'Either the log was put back or rewritten, or the witness is wrong. Run `lockholm audit verify` with a checkpoint ' +
-      'that you saved, and ask the other witnesses. If it was put back, revoked access works again: restore a backup, ' +
-      'or accept the loss with `lockholm audit new-log`.',
-  },
-  WitnessFailing: {
-    level: 'warning',
-    minutes: 15,
-    summary: 'A witness does not cosign the checkpoints. Approved actions may be refused.',
-    advice:
-      'Check its URL and key. After a restore, give it the new key from `lockholm audit checkpoint`. ' +
-      'The server retries each minute.',
-  },
-} as const;
+};
+
+const inLastWeek = (clock: Clock, time = 0) =>
+  time > clock.now() - 7 * DAY_MS ? `last at ${new Date(time).toISOString()}` : undefined;
+
+const witnessProblems = (stored: LogState | undefined, isDisagreement: boolean) =>
+  listed(
+    (stored?.tree.checkpoint?.witnesses ?? [])
+      .filter(({ problem, disagrees = false }) => problem !== undefined && disagrees === isDisagreement)
+      .map(({ key, problem }) => `${witnessName(key)}: ${problem}`),
+  );

@@ -1,23 +1,25 @@
 /** Makes the indexes agree with their tables again, after rows were accepted: docs/operate/refused-rows.md. */
+
 import { isDeepStrictEqual } from 'node:util';
-import { allTables } from '../operator/tables.ts';
 import { ignoreConflict } from '../platform/database/conflict.ts';
 import type { Rows, RowsChange } from '../platform/database/rows-contract.ts';
 import { scanAll } from '../platform/database/scan-all.ts';
+import type { Tables } from '../platform/database/table.ts';
 import { type Index, joinChanges } from '../platform/database/table.ts';
 import type { JobHandler } from '../platform/jobs/job-runner.ts';
 
 export const INDEX_JOB = 'rebuild-indexes';
 
-export const indexes = allTables.filter((table): table is Index<object> => 'sources' in table);
+export const indexesOf = ({ allTables }: Tables): readonly Index<object>[] =>
+  allTables.filter((table): table is Index<object> => 'sources' in table);
 
 /** The job fails, and is retried, while a row that it reads is refused. */
-export const indexJob = (rows: Rows): JobHandler => ({
+export const indexJob = (rows: Rows, tables: Tables): JobHandler => ({
   destructive: false,
   isSerial: true,
   async run(_, { signal }) {
     // Calls change rows during the scans, so each repaired entry is compared again.
-    for (const index of indexes)
+    for (const index of indexesOf(tables))
       for (let repairs = await findRepairs(rows, index); repairs.size > 0; ) {
         signal.throwIfAborted();
         for (const change of repairs.values()) await rows.commit(change).catch(ignoreConflict);

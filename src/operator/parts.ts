@@ -14,7 +14,7 @@ import type { CallSeal } from '../seal/state.ts';
 import type { HsmStatus } from '../services/cloudhsm/index.ts';
 import type { GateParts } from './custodians/gate.ts';
 import type { EngineState } from './engine-watch.ts';
-import type { Problem } from './monitoring/problems.ts';
+import type { Problem } from './monitoring/monitor.ts';
 
 export interface OperatorParts extends GateParts {
   readonly engine: Engine;

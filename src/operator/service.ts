@@ -3,40 +3,16 @@
  * type Operator, and are journalled under OPERATOR_ACCOUNT. Why it is a part of its own:
  * docs/decisions/operator-service.md.
  */
+
 import type { Operation, Service } from '../core/call.ts';
 import { OPERATOR_SERVICE } from '../platform/auth/authorizer.ts';
 import type { OperatorOperation } from '../platform/service/operator/operation.ts';
-import { announceRootRecipient } from './accounts/announce-root-recipient.ts';
-import { createAccessKey } from './accounts/create-access-key.ts';
-import { createAccount } from './accounts/create-account.ts';
-import { listAccessKeys } from './accounts/list-access-keys.ts';
-import { listAccounts } from './accounts/list-accounts.ts';
-import { updateAccessKey } from './accounts/update-access-key.ts';
+import { OPERATOR_EVENTS } from '../platform/service/server-event.ts';
+import type { EnforcingParts } from './custodians/gate.ts';
 import { enforceApproval } from './custodians/gate.ts';
-import { describeCustodians } from './custodians/operations/describe-custodians.ts';
-import { reviewAction } from './custodians/operations/review-action.ts';
-import { acknowledgeClock } from './operations/acknowledge-clock.ts';
-import { getStatus } from './operations/get-status.ts';
-import type { OperatorParts } from './parts.ts';
 
-export const OPERATOR_EVENTS = 'lockholm';
-
-/** Builds the service from the core operations and `more`, such as those for backups. Throws on a duplicate name. */
-export function operatorService(parts: OperatorParts, more: readonly OperatorOperation[] = []): Service {
-  const all = [
-    getStatus(parts),
-    createAccount(parts),
-    listAccounts(parts),
-    createAccessKey(parts),
-    listAccessKeys(parts),
-    updateAccessKey(parts),
-
-    announceRootRecipient(parts),
-    describeCustodians(parts),
-    reviewAction(parts),
-    acknowledgeClock(parts),
-    ...more,
-  ];
+/** Builds the service, in which every covered operation needs its approval. Throws on a duplicate name. */
+export function operatorService(parts: EnforcingParts, all: readonly OperatorOperation[]): Service {
   const operations = new Map<string, Operation>();
   for (const operation of all.flatMap((one) => enforceApproval(one, parts))) {
     if (operations.has(operation.name))

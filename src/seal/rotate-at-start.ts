@@ -1,53 +1,47 @@
-/** The front's calls to the supervisor about the seal, and the start that rotates it. */
+/** The start of a front that rotates the seal: docs/decisions/seal-slots.md. */
 
 import { hostname } from 'node:os';
-import { BackupError } from '../backup/errors.ts';
 import { ServiceError } from '../core/errors.ts';
 import { assertDefined } from '../core/ids.ts';
-import { dropStoredAuthority } from '../operator/tls/stored-authority.ts';
+import type { FreshRows } from '../platform/audit/fresh-rows/fresh-rows.ts';
+import type { Audit, DeclarationList } from '../platform/audit/open-audit.ts';
 import { StoreError } from '../platform/database/contract.ts';
 import { isAlive, listNodes } from '../platform/database/nodes.ts';
 import type { PostgresStore } from '../platform/database/postgres/store.ts';
 import { openRows } from '../platform/database/rows.ts';
 import type { Rows } from '../platform/database/rows-contract.ts';
+import type { EventParts } from '../platform/service/server-event.ts';
 import { encodeServerEvent } from '../platform/service/server-event.ts';
-import { waitingFor } from '../server/front/postgres.ts';
-import type { StartContext, StoreAndJournal } from '../server/front/store-and-journal.ts';
-import type { Unsealed } from '../server/front/unseal.ts';
-import type { SealAnswer } from '../server/ipc.ts';
+import type { StartContext } from '../settings/start-context.ts';
 import { endGeneration } from './fence.ts';
+import type { SealRotationParts } from './rotation.ts';
 import { hsmFamilies, replaceKeys } from './rotation.ts';
 import { getRotationRecord, recordRotation } from './rotation-record.ts';
-import type { CallSeal, SealRequest, SealState } from './state.ts';
+import type { CallSeal, SealState } from './state.ts';
 
-/** Matches the supervisor's answers to their calls. */
-export class SealClient {
-  readonly #send: (id: number, request: SealRequest) => void;
-  readonly #waiting = new Map<number, (answer: SealAnswer) => void>();
-  #lastId = 0;
+interface WaitingStart extends StartContext {
+  readonly seal: CallSeal;
+  readonly postgres: PostgresStore | undefined;
+  /** From the first `pause` until it is disposed, the node reports that it waits, and why. */
+  waitingFor(reason: string): Disposable & { pause(): Promise<void> };
+}
 
-  constructor(send: (id: number, request: SealRequest) => void) {
-    this.#send = send;
-  }
-
-  readonly call: CallSeal = async (request) => {
-    const id = ++this.#lastId;
-    const answer = await new Promise<SealAnswer>((resolve) => {
-      this.#waiting.set(id, resolve);
-      this.#send(id, request);
-    });
-    this.#waiting.delete(id);
-    if ('problem' in answer) throw new ServiceError('SealException', answer.problem);
-    return answer.state;
-  };
-
-  answered(id: number, answer: SealAnswer): void {
-    this.#waiting.get(id)?.(answer);
-  }
+interface RotatingStart
+  extends WaitingStart,
+    Pick<SealRotationParts, 'domain' | 'store' | 'tables' | 'authenticator'> {
+  readonly sealFence: { generation?: number };
+  readonly audit: Pick<Audit, 'finish'>;
+  readonly shared: Pick<SealRotationParts, 'journal'> | undefined;
+  readonly freshRows: FreshRows;
+  readonly declarations: DeclarationList;
+  /** Set if the restore of the data folder is not complete yet. */
+  readonly restore: object | undefined;
+  /** Deletes the rows that only the ending seal can decrypt, and that the next start writes again. */
+  dropSealedRows(rows: Rows): Promise<void>;
 }
 
 /** Journals which slot opened the seal, unless it was the file. */
-export async function recordOpening({ OpenedBy }: SealState, { events }: StoreAndJournal): Promise<void> {
+export async function recordOpening({ OpenedBy }: SealState, events: EventParts): Promise<void> {
   if (OpenedBy === undefined || OpenedBy.Slot === 'file') return;
   const facts = { slot: OpenedBy.Slot, custodians: [...OpenedBy.Custodians] };
   await events.journal.append(encodeServerEvent(events, 'SealOpened', facts));
@@ -68,10 +62,7 @@ const describeWait = (holder: LockHolder | undefined): string =>
       `Only if its machine is off, run SELECT pg_terminate_backend(${holder.pid}) in PostgreSQL`;
 
 /** Lets nodes that start with a rotating seal take turns. It MUST precede the loading of the domain state. */
-export async function lockRotation(
-  { seal, log, closing, settings }: StartContext,
-  { postgres }: StoreAndJournal,
-): Promise<void> {
+export async function lockRotation({ seal, closing, postgres, waitingFor }: WaitingStart): Promise<void> {
   if (postgres === undefined || !(await seal({ call: 'describe' })).Rotating) return;
   const transaction = closing.adopt(await postgres.database.begin(), (open) => open.rollback());
   await transaction.query('SET LOCAL idle_in_transaction_session_timeout = 0');
@@ -83,7 +74,7 @@ export async function lockRotation(
     (await transaction.query('SELECT WHERE pg_try_advisory_xact_lock($1)', [ROTATION_LOCK])).length === 0
   ) {
     const holder = await findHolder();
-    using waiting = waitingFor(describeWait(holder), settings, log);
+    using waiting = waitingFor(describeWait(holder));
     do await waiting.pause();
     while (holder !== undefined && (await findHolder())?.pid === holder.pid);
   }
@@ -96,10 +87,10 @@ export async function lockRotation(
 async function requireNoNodes(
   rows: Rows,
   postgres: PostgresStore,
-  { settings, log }: StartContext,
+  { waitingFor }: WaitingStart,
 ): Promise<void> {
   const since = await postgres.now();
-  using waiting = waitingFor('the rotation of the seal waits to see whether other nodes run', settings, log);
+  using waiting = waitingFor('the rotation of the seal waits to see whether other nodes run');
   for (let now = since; ; now = await postgres.now()) {
     const alive = (await listNodes(rows)).map(({ value }) => value).filter((node) => isAlive(node, now));
     if (alive.length === 0) return;
@@ -115,26 +106,24 @@ async function requireNoNodes(
 /** Completes a rotation, and returns the HSM families. The front MUST exit afterwards, because its caches are stale. */
 export async function rotateSeal(
   { Generation, Retired }: SealState,
-  context: StartContext,
-  { store, postgres, sealFence, audit, shared, freshRows }: StoreAndJournal,
-  { domain, authenticator, restore, declarations }: Unsealed,
+  front: RotatingStart,
 ): Promise<readonly string[]> {
-  const { log } = context;
+  const { log, postgres, sealFence, audit, shared, freshRows, domain, authenticator, restore } = front;
   const open = () => openRows(domain.guardedStore, authenticator);
   const { sealGeneration } = domain.inForce;
   log.info('the seal is being rotated', { generation: Generation });
   if (sealGeneration !== Generation) {
     if (restore !== undefined)
-      throw new BackupError(
-        'target',
+      throw new ServiceError(
+        'SealException',
         `this seal is in the middle of a rotation: start the restored folder with the earlier seal ${Retired.at(-1)?.Path ?? ''}`,
       );
     const rows = await open();
-    if (postgres !== undefined) await requireNoNodes(rows, postgres, context);
+    if (postgres !== undefined) await requireNoNodes(rows, postgres, front);
     await recordRotation(rows, authenticator, sealGeneration, await hsmFamilies(rows));
-    await dropStoredAuthority(rows);
+    await front.dropSealedRows(rows);
   }
-  await declarations.close();
+  await front.declarations.close();
   const finishAudit = async (): Promise<void> => {
     if (postgres !== undefined) {
       sealFence.generation = Generation;
@@ -145,7 +134,7 @@ export async function rotateSeal(
     // The entries so far cannot be verified without the former row key.
     await freshRows.log.save();
   };
-  await replaceKeys(Generation, { domain, store, authenticator, log, finishAudit, journal: shared?.journal });
+  await replaceKeys(Generation, { ...front, finishAudit, journal: shared?.journal });
   // The seal may be a copy from the middle of a rotation that this data completed long ago.
   return assertDefined(await getRotationRecord(await open()), 'record of the rotation').families;
 }

@@ -2,20 +2,22 @@
  * The front's part of `seal rotate`. It runs at startup, while nothing is served, and every step can be repeated after
  * a crash: docs/decisions/seal-slots.md.
  */
+
 import { assertDefined } from '../core/ids.ts';
 import type { Log } from '../core/log.ts';
-import { allTables } from '../operator/tables.ts';
 import type { PostgresJournal } from '../platform/audit/postgres/journal.ts';
 import { viewRowFacts } from '../platform/audit/views/view-rows.ts';
 import type { Row, Store } from '../platform/database/contract.ts';
 import type { RowAuthenticator, Rows } from '../platform/database/rows-contract.ts';
 import { scanAll, scanPages } from '../platform/database/scan-all.ts';
+import type { Tables } from '../platform/database/table.ts';
 import { clusterTable, hsmBackupTable } from '../services/cloudhsm/index.ts';
 import type { Domain } from './domain-keys/domain.ts';
 
 export interface SealRotationParts {
   readonly domain: Domain;
   readonly store: Store;
+  readonly tables: Tables;
   readonly authenticator: RowAuthenticator;
   readonly log: Log;
   /** Ends all other writes, and empties the outbox. */
@@ -47,7 +49,7 @@ export async function replaceKeys(generation: number, parts: SealRotationParts):
 async function replaceMacs(parts: SealRotationParts): Promise<void> {
   const page: Row[] = [];
   let rows = 0;
-  for (const { name } of allTables)
+  for (const { name } of parts.tables.allTables)
     for await (const row of scanPages((options) => parts.store.scan(name, '', options))) {
       if (row.mac.length === MAC_SIZE && page.push(row) === PAGE) await replacePage(page.splice(0), parts);
       if (++rows % LOG_EVERY === 0) parts.log.info('the seal is being rotated', { rows });

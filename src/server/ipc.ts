@@ -3,7 +3,9 @@
 import type { Socket } from 'node:net';
 import type { JsonObject } from '../core/json.ts';
 import { type Lane, lanes } from '../engine/protocol/ipc.ts';
-import type { SealReply, SealRequest } from '../seal/state.ts';
+import type { SealAnswer } from '../seal/client.ts';
+import type { SealRequest } from '../seal/state.ts';
+import type { Reloaded } from '../settings/live.ts';
 
 export { FATAL_EXIT } from '../engine/protocol/ipc.ts';
 export { exitWithParent } from '../wire/parent.ts';
@@ -29,20 +31,6 @@ export type ToFront =
   | { readonly type: 'seal'; readonly id: number; readonly answer: SealAnswer }
   | { readonly type: 'ping' }
   | { readonly type: 'drain' };
-
-export type SealAnswer = { readonly state: SealReply } | { readonly problem: string };
-
-/** The result of a reload. `changed` and `needRestart` list settings by their names in the settings file. */
-export type Reloaded =
-  | {
-      readonly settings: JsonObject;
-      readonly changed: readonly string[];
-      readonly needRestart: readonly string[];
-      /** The absolute path of the settings file, if there is one. */
-      readonly file?: string;
-    }
-  /** The settings are not valid, and nothing changed. */
-  | { readonly problem: string };
 
 /**
  * Messages to the supervisor.

@@ -4,7 +4,7 @@
  */
 import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
-import { openDataFolder } from '../platform/database/data-folder.ts';
+import { openDataFolder } from '../platform/files/data-folder.ts';
 import { CONSOLE_ADDRESS } from '../settings/console.ts';
 import type { ListenAddress, Settings } from '../settings/settings.ts';
 import { createLog } from '../wire/process-log.ts';

@@ -6,10 +6,11 @@
 import { existsSync, readdirSync, realpathSync } from 'node:fs';
 import { type AddressInfo, createServer, type ListenOptions } from 'node:net';
 import { dirname } from 'node:path';
-import { checkSealFolder, loadSeal } from '../engine/seal/file.ts';
+import { loadSeal } from '../engine/seal/file.ts';
 import { hsmsPath } from '../hsm-host/files.ts';
-import { DataFolderError, hasMarkerFile } from '../platform/database/data-folder.ts';
 import { journalPath, nextSealPath, nodePath, storePath } from '../platform/files/data-files.ts';
+import { DataFolderError, hasMarkerFile } from '../platform/files/data-folder.ts';
+import { requireSealFolder } from '../seal/supervisor/create.ts';
 import type { Settings } from '../settings/settings.ts';
 import { explainListenError, listenOn } from './endpoint.ts';
 
@@ -43,13 +44,6 @@ export function checkNodeStart({ data, seal }: Settings): void {
     throw new Error(
       `The seal ${seal} would be lost with this node. Copy it to where you keep the seal, and name that copy.`,
     );
-}
-
-/** Throws unless the seal's folder is usable. It is never created, because it may be on an unmounted disk. */
-export function requireSealFolder(seal: string): void {
-  checkSealFolder(dirname(seal));
-  if (!existsSync(dirname(seal)))
-    throw new Error(`The folder ${dirname(seal)} for the seal does not exist: create it, or mount its disk.`);
 }
 
 /** Tests that the address can be bound. Resolves with the port, which is free again. */

@@ -1,10 +1,11 @@
 /** A sealed server: it is alive but not ready, says what it waits for, and takes the shares of custodians. */
+
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../core/errors.ts';
-import { problemRows } from '../operator/monitoring/problems.ts';
 import { placeOperatorSocket } from '../operator/socket.ts';
+import { sealProblems } from '../seal/problems.ts';
 import { waitingFor } from '../seal/state.ts';
 import type { ServerSeal } from '../seal/supervisor/server-seal.ts';
 import type { Settings } from '../settings/settings.ts';
@@ -28,7 +29,7 @@ export async function waitUntilOpen(
   await using closing = new AsyncDisposableStack();
   // Probes are not authenticated, so they name no slot and no custodian.
   if (adminListen !== null)
-    closing.defer(await answerProbes(adminListen, 'Sealed', problemRows.Sealed.summary));
+    closing.defer(await answerProbes(adminListen, 'Sealed', sealProblems.kinds.Sealed.summary));
   const operator = closing.adopt(
     httpServer(
       (request) => answerOperator(seal, request),

@@ -14,10 +14,11 @@ import { Child } from '../platform/processes/child.ts';
 import { killHung, type Liveness, type LivenessTimes } from '../platform/processes/liveness.ts';
 import type { SealRequest } from '../seal/state.ts';
 import type { ServerSeal } from '../seal/supervisor/server-seal.ts';
+import type { Reloaded } from '../settings/live.ts';
 import { VolumeProcess, type VolumeProcessOptions } from '../volume-host/host-process.ts';
 import { createLog, type Log } from '../wire/process-log.ts';
 import { Engines } from './engines.ts';
-import { type Addresses, isFromFront, type Reloaded, type ToFront } from './ipc.ts';
+import { type Addresses, isFromFront, type ToFront } from './ipc.ts';
 
 export interface SupervisorOptions {
   readonly front: {

@@ -71,7 +71,7 @@ export const backupRows: readonly SettingRow[] = [
 ];
 
 /** Returns what is wrong with these settings together. */
-export function backupProblems({
+export function backupSettingProblems({
   backup,
   backupEndpoint,
   objects,

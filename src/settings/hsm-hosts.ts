@@ -1,24 +1,13 @@
 /** The settings that say where HSMs run (docs/use/hsms-on-several-machines.md). */
+
 import { join } from 'node:path';
 import { parse } from 'yaml';
 import { didYouMean } from '../core/did-you-mean.ts';
 import { parseAccountId, parseRegion } from '../core/ids.ts';
-import { type ListenAddress, listenAddress, type Parser, path } from './parsers.ts';
+import { listenAddress, type Parser, path } from './parsers.ts';
 import { NotAllowed } from './problems.ts';
 import { row, type SettingRow } from './row.ts';
-import type { Settings } from './values.ts';
-
-export interface HsmHostSetting {
-  readonly address: ListenAddress;
-  /** Absolute path of a copy of the host's pre-shared key. */
-  readonly key: string;
-  /** The availability zones whose new HSMs it gets. Default: those that no other host names. */
-  readonly zones?: readonly string[];
-  /** The only account that may use it. */
-  readonly account?: string;
-  /** The address at which other hosts reach it. Default: `address`. */
-  readonly peerAddress?: ListenAddress;
-}
+import type { HsmHostSetting, Settings } from './values.ts';
 
 const KEYS = ['address', 'key', 'zones', 'account', 'peer-address'];
 const ALLOWED = 'a YAML list of hosts, each with address and key';

@@ -2,10 +2,22 @@
  * Reloadable settings. The supervisor reads them, because only it has the flags and environment of `lockholm serve`.
  */
 
+import type { JsonObject } from '../core/json.ts';
 import type { Log } from '../core/log.ts';
-import type { Reloaded } from '../server/ipc.ts';
 import { reloadSettings } from './reload.ts';
 import { freezeSettings, type Settings } from './settings.ts';
+
+/** The result of a reload. `changed` and `needRestart` list settings by their names in the settings file. */
+export type Reloaded =
+  | {
+      readonly settings: JsonObject;
+      readonly changed: readonly string[];
+      readonly needRestart: readonly string[];
+      /** The absolute path of the settings file, if there is one. */
+      readonly file?: string;
+    }
+  /** The settings are not valid, and nothing changed. */
+  | { readonly problem: string };
 
 /** Holds the front's current settings as one frozen value, which a reload replaces as a whole. */
 export class LiveSettings {

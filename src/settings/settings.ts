@@ -4,7 +4,7 @@
  */
 
 import { isLoopback } from '../core/loopback.ts';
-import { backupProblems } from './backup.ts';
+import { backupSettingProblems } from './backup.ts';
 import { consoleProblems } from './console.ts';
 import { hsmHostProblems } from './hsm-hosts.ts';
 import { objectProblems } from './objects.ts';
@@ -64,7 +64,7 @@ export function loadSettings(sources: SettingSources): Settings {
   problems.push(...storeProblems(values as unknown as Settings));
   problems.push(...nodesProblems(values as unknown as Settings));
   problems.push(...objectProblems(values as unknown as Settings));
-  problems.push(...backupProblems(values as unknown as Settings));
+  problems.push(...backupSettingProblems(values as unknown as Settings));
   if (problems.length > 0) throw new SettingsError(problems);
   const dev = values.dev === true || values.devOpen === true;
   // SDKs that get the endpoint http://localhost:4566 send requests to http://BUCKET.localhost:4566.

@@ -2,8 +2,8 @@
 import { readFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { type Document, isMap, isNode, isScalar, LineCounter, type ParsedNode, parseDocument } from 'yaml';
-import { hsmVariables } from '../cli/hsm/variables.ts';
 import { didYouMean } from '../core/did-you-mean.ts';
+import { hsmVariables } from './hsm-variables.ts';
 import { SettingsError } from './problems.ts';
 import type { SettingRow } from './row.ts';
 

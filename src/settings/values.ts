@@ -4,7 +4,6 @@ import type { Level } from '../core/log.ts';
 import type { Witness } from '../platform/audit/log-tree.ts';
 import type { ServiceSettings } from '../platform/service/platform.ts';
 import type { DeclaredFact } from './facts.ts';
-import type { HsmHostSetting } from './hsm-hosts.ts';
 import type { ListenAddress } from './parsers.ts';
 
 export interface Settings extends ServiceSettings {
@@ -87,4 +86,16 @@ export interface Settings extends ServiceSettings {
   readonly hsmHostKey: string;
   readonly hsmHosts: readonly HsmHostSetting[];
   readonly facts: readonly DeclaredFact[];
+}
+
+export interface HsmHostSetting {
+  readonly address: ListenAddress;
+  /** Absolute path of a copy of the host's pre-shared key. */
+  readonly key: string;
+  /** The availability zones whose new HSMs it gets. Default: those that no other host names. */
+  readonly zones?: readonly string[];
+  /** The only account that may use it. */
+  readonly account?: string;
+  /** The address at which other hosts reach it. Default: `address`. */
+  readonly peerAddress?: ListenAddress;
 }

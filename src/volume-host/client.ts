@@ -1,12 +1,13 @@
 /** A front's connection with the volume host. */
+
 import type { Socket } from 'node:net';
 import { messageOf } from '../core/errors.ts';
-import type { HsmError } from '../hsm/protocol/errors.ts';
-import { Link } from '../hsm/protocol/link.ts';
-import { VolumeError, volumeErrorCodes } from './errors.ts';
+import { Link } from '../wire/link.ts';
+import type { VolumeErrorCode } from './errors.ts';
+import { VolumeError, volumeErrors } from './errors.ts';
 import { toVolumeHost, type VolumeMessageName, type VolumeReply, type VolumeRequest } from './messages.ts';
 
-type VolumeLink = Link<typeof toVolumeHost>;
+type VolumeLink = Link<typeof toVolumeHost, VolumeErrorCode>;
 
 /** A host on another machine. */
 export interface RemoteVolumes {
@@ -74,7 +75,7 @@ export class VolumeClient {
       if (this.#link === link) this.#link = undefined;
       if (this.#link === undefined && !this.#isClosed) this.#requestSocket();
     };
-    const link: VolumeLink = new Link(socket, toVolumeHost, {
+    const link: VolumeLink = new Link(socket, toVolumeHost, volumeErrors, {
       deadlineMs: DEADLINE_MS,
       pauseWhenBlocked: false,
       closed,
@@ -88,7 +89,7 @@ export class VolumeClient {
 
   /** Waits some seconds for a connection. Rejects with VolumeError; after `unavailable` it is safe to repeat. */
   async call<N extends VolumeMessageName>(name: N, request: VolumeRequest<N>): Promise<VolumeReply<N>> {
-    return send(this.#link ?? (await this.#connected()), name, request);
+    return (this.#link ?? (await this.#connected())).call(name, request);
   }
 
   /**
@@ -101,7 +102,7 @@ export class VolumeClient {
     request: VolumeRequest<N>,
   ): Promise<VolumeReply<N> | undefined> {
     const link = this.#link ?? (await this.#connected());
-    return (await isDue()) ? send(link, name, request) : undefined;
+    return (await isDue()) ? link.call(name, request) : undefined;
   }
 
   close(): void {
@@ -143,15 +144,6 @@ export class VolumeClient {
     return this.#link;
   }
 }
-
-const send = <N extends VolumeMessageName>(
-  link: VolumeLink,
-  name: N,
-  request: VolumeRequest<N>,
-): Promise<VolumeReply<N>> =>
-  link.call(name, request).catch(({ code, message }: HsmError) => {
-    throw new VolumeError(volumeErrorCodes.find((known) => known === code) ?? 'internal', message);
-  });
 
 /** Closes the link as soon as a ping is not answered. */
 function ping(link: VolumeLink): void {

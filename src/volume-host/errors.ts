@@ -1,4 +1,5 @@
 import { CodedError } from '../core/errors.ts';
+import type { LinkErrors } from '../wire/link.ts';
 
 /**
  * Why a request to the volume host failed.
@@ -10,17 +11,29 @@ import { CodedError } from '../core/errors.ts';
  * - `internal`: a file is damaged, or the host cannot listen. The message is for the operator.
  * - `unavailable`: there was no reply, so the request may or may not have been carried out.
  */
-export const volumeErrorCodes = [
-  'not-found',
-  'exists',
-  'state',
-  'refused',
-  'full',
-  'internal',
-  'unavailable',
-] as const;
-export type VolumeErrorCode = (typeof volumeErrorCodes)[number];
+export type VolumeErrorCode =
+  | 'not-found'
+  | 'exists'
+  | 'state'
+  | 'refused'
+  | 'full'
+  | 'internal'
+  | 'unavailable';
 
 export class VolumeError extends CodedError<VolumeErrorCode> {
   override readonly name = 'VolumeError';
 }
+
+/** The numbers are those of the HSMs' errors of the same name (docs/formats/hsm-protocol.md). */
+export const volumeErrors: LinkErrors<VolumeErrorCode> = {
+  type: VolumeError,
+  codes: new Map([
+    [0, 'state'],
+    [2, 'not-found'],
+    [3, 'exists'],
+    [13, 'refused'],
+    [15, 'full'],
+    [17, 'internal'],
+  ]),
+  failed: 'the volume host failed',
+};

@@ -1,7 +1,7 @@
 /** Carries out the messages about images. messages.ts has their contracts. */
 import { hash } from 'node:crypto';
 import { TimeSlice } from '../core/time-slice.ts';
-import type { Handlers } from '../hsm/protocol/link.ts';
+import type { Handlers } from '../wire/link.ts';
 import { VolumeError } from './errors.ts';
 import { BLOCK_SIZE } from './layout.ts';
 import { MAX_PAGE, type toVolumeHost, type VolumeReply, type VolumeRequest } from './messages.ts';

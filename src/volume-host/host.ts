@@ -1,13 +1,13 @@
 /** The volume host: the store, the attachments and the NBD server, behind any number of connections with fronts. */
+
 import type { Socket } from 'node:net';
-import { HsmError } from '../hsm/protocol/errors.ts';
-import { Link, type Route, type Routes, routesOf } from '../hsm/protocol/link.ts';
 import { lockDataFolder } from '../platform/database/data-lock.ts';
 import { isDiskFull } from '../platform/files/disk-space.ts';
 import { readFileIfExists } from '../platform/files/durable-file.ts';
+import { Link, type Route, type Routes, routesOf } from '../wire/link.ts';
 import { errorOrigin, type Log } from '../wire/process-log.ts';
 import { Attachments } from './attachments.ts';
-import { VolumeError } from './errors.ts';
+import { VolumeError, volumeErrors } from './errors.ts';
 import { imageHandlers } from './handlers.ts';
 import { BLOCK_SIZE, hostIdPath, volumesPath } from './layout.ts';
 import { manifestHandlers, removeManifest } from './manifests.ts';
@@ -53,11 +53,11 @@ export async function openVolumeHost(options: VolumeHostOptions): Promise<Volume
   if (options.followsFailure) server.addProblem('the volume host failed and was restarted');
   const hostId = (await readFileIfExists(hostIdPath(data)))?.trim() ?? '';
   const routes = hostRoutes(data, hostId, store, attachments, server).map(
-    (route) => route && withLinkErrors(withKeysErased(route), log),
+    (route) => route && withVolumeErrors(withKeysErased(route), log),
   );
   const closing = opened.move();
   return {
-    serve: (socket) => void new Link(socket, {}, { routes, pauseWhenBlocked: true }),
+    serve: (socket) => void new Link(socket, {}, volumeErrors, { routes, pauseWhenBlocked: true }),
     [Symbol.asyncDispose]: () => closing.disposeAsync(),
   };
 }
@@ -134,17 +134,17 @@ const withKeysErased = (route: Route): Route => ({
   },
 });
 
-/** A Link transports only HsmErrors. The client converts them back. */
-const withLinkErrors = (route: Route, log: Log): Route => ({
+/** Reports a full disk as such, and logs unexpected errors. */
+const withVolumeErrors = (route: Route, log: Log): Route => ({
   ...route,
   async handle(request) {
     try {
       return await route.handle(request);
     } catch (thrown) {
       const error = isDiskFull(thrown) ? diskIsFull() : thrown;
-      if (error instanceof VolumeError) throw new HsmError(error.code, error.message);
+      if (error instanceof VolumeError) throw error;
       log('request-failed', errorOrigin(error));
-      throw new HsmError('internal', `the volume host failed (${errorOrigin(error).error})`);
+      throw new VolumeError('internal', `the volume host failed (${errorOrigin(error).error})`);
     }
   },
 });

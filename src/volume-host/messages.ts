@@ -6,7 +6,6 @@
  * belongs to a connection. Sizes are in bytes, and multiples of BLOCK_SIZE.
  */
 
-import { define, empty } from '../hsm/protocol/link.ts';
 import {
   bytes,
   type Field,
@@ -20,6 +19,7 @@ import {
   u32,
   u64,
 } from '../wire/codec.ts';
+import { define, empty } from '../wire/link.ts';
 import { isId } from './layout.ts';
 
 function checkId(value: string): string {

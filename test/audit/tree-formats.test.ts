@@ -19,9 +19,9 @@ import {
 import { TileTree, TreeEdge } from '../../src/core/tlog/tiles.ts';
 import { deriveLogKey } from '../../src/engine/log-key.ts';
 import { verifyEntries } from '../../src/log/tree/verify.ts';
-import { checkWitnesses } from '../../src/log/tree/witnesses.ts';
 import { digestHash, parseDigest } from '../../src/platform/audit/account-digest.ts';
 import { leafHash } from '../../src/platform/audit/entry.ts';
+import { checkWitnesses } from '../../src/platform/audit/log-tree.ts';
 import { hex, readVectors } from '../support/vectors.ts';
 
 const vectors = readVectors<{

@@ -1,4 +1,5 @@
 /** Interrupts writing and pruning at every step. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { getBackup } from '../../src/backup/record.ts';
@@ -7,6 +8,7 @@ import { CommitTracker } from '../../src/backup/write/commit-tracker.ts';
 import { listSnapshots } from '../../src/backup/write/prune.ts';
 import { openSession } from '../../src/backup/write/session.ts';
 import { DAY_MS } from '../../src/core/clock.ts';
+import { tables } from '../../src/operator/subsystems.ts';
 import type { PipelineCall } from '../../src/platform/api/call.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import type { CloudHsm } from '../../src/services/cloudhsm/cloudhsm.ts';
@@ -61,7 +63,7 @@ test('a change that has left the feed is still backed up', async (t) => {
 test('key material that missed the repository stays unusable until a point has it, even after a restart', async (t) => {
   const { store, source } = await setUp(t);
   const backup = { probe: async () => true, save: async () => false, wake: () => undefined };
-  const start = () => Object.assign(new CommitTracker(store, source.data, () => true), { backup });
+  const start = () => Object.assign(new CommitTracker(store, tables, source.data, () => true), { backup });
   const use = async (tracker: CommitTracker, materialId: string) =>
     tracker.beforeAnswer({
       bound: { operation: { readOnly: true } },

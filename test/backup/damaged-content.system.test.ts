@@ -13,7 +13,7 @@ import { restoreBackup } from '../../src/backup/restore/restore.ts';
 import { verifyBucket } from '../../src/backup/verify-bucket.ts';
 import { blockPath } from '../../src/backup/volumes/capture.ts';
 import { callOperator } from '../../src/cli/operator-client.ts';
-import { allTables } from '../../src/operator/tables.ts';
+import { allTables } from '../../src/operator/subsystems.ts';
 import { BucketClient } from '../../src/platform/bucket/client.ts';
 import { openUnverifiedRows } from '../../src/platform/database/sqlite/inspect.ts';
 import { storePath } from '../../src/platform/files/data-files.ts';

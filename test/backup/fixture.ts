@@ -45,6 +45,7 @@ export async function setUp(t: TestContext) {
     authenticator: { authenticate: async () => [Buffer.alloc(33)], verify: async () => [true] },
     clusters: { take: async () => ({ images: [], stale: [] }) },
     captures: { take: async () => ({ obsolete: [], failed: [] }), drop: async () => undefined },
+    allTables: [notes],
     tableNamed: (name: string) => (name === notes.name ? notes : untypedTable(name)),
     passwordChanges: () => 0,
     timeline: () => '',

@@ -14,7 +14,7 @@ import { callUnchecked } from '../../src/cli/operator-client.ts';
 import { backupKeyOf } from '../../src/engine/seal/backup-key.ts';
 import { loadSeal, openByFile } from '../../src/engine/seal/file.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
-import { allTables } from '../../src/operator/tables.ts';
+import { allTables } from '../../src/operator/subsystems.ts';
 import { BucketClient } from '../../src/platform/bucket/client.ts';
 import type { BucketSettings } from '../../src/platform/bucket/settings.ts';
 import { s3Caller } from '../s3/s3-raw.ts';

@@ -7,7 +7,7 @@ import { pointName } from '../../src/backup/repository/repository.ts';
 import { planRestore } from '../../src/backup/restore/plan.ts';
 import { restoreBackup } from '../../src/backup/restore/restore.ts';
 import { callOperator } from '../../src/cli/operator-client.ts';
-import { allTables } from '../../src/operator/tables.ts';
+import { allTables } from '../../src/operator/subsystems.ts';
 import { s3Caller } from '../s3/s3-raw.ts';
 import { startServer } from '../support/server.ts';
 import { unpackVector } from '../support/unpack-vector.ts';

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
-import { Leadership } from '../../src/platform/jobs/leader.ts';
+import { Leadership } from '../../src/platform/database/leader.ts';
 import { BodyThreads } from '../../src/services/s3/content/body-threads.ts';
 import { bucketStore } from '../../src/services/s3/content/bucket/bucket-store.ts';
 import type { ContentBucket } from '../../src/services/s3/content/bucket/content-bucket.ts';

@@ -7,7 +7,7 @@ import { refuseEarlierFolder } from '../../src/convert/earlier-folder.ts';
 import { markSearched, newStoreMark, refuseEarlierRows } from '../../src/convert/earlier-rows.ts';
 import { EarlierFormError, earlierFormMessage } from '../../src/core/earlier-form.ts';
 import { FIRST_ACCOUNT } from '../../src/core/ids.ts';
-import { allTables } from '../../src/operator/tables.ts';
+import { allTables } from '../../src/operator/subsystems.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
 import { journalPath, storePath } from '../../src/platform/files/data-files.ts';

@@ -8,7 +8,7 @@ import { ApiClient } from '../../src/cli/api-client.ts';
 import { loadProfile } from '../../src/cli/api-profile.ts';
 import { backupFiles, dataFolderFiles, derivedKeys } from '../../src/custody/inventory.ts';
 import { tokenKinds } from '../../src/engine/protocol/binding.ts';
-import { allTables } from '../../src/operator/tables.ts';
+import { allTables } from '../../src/operator/subsystems.ts';
 import { root } from '../clients/environment.ts';
 import { HsmUser } from '../support/cloudhsm.ts';
 import { startRunning } from './running.ts';

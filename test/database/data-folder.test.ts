@@ -14,12 +14,12 @@ import {
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { lockDataFolder } from '../../src/platform/database/data-lock.ts';
 import {
   DataFolderError,
   type DataFolderErrorCode,
   openDataFolder,
-} from '../../src/platform/database/data-folder.ts';
-import { lockDataFolder } from '../../src/platform/database/data-lock.ts';
+} from '../../src/platform/files/data-folder.ts';
 import { replaceFileDurably } from '../../src/platform/files/durable-file.ts';
 import { temporaryFolder } from './temporary.ts';
 

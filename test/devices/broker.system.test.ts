@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { toBroker } from '../../src/hsm/protocol/broker-messages.ts';
-import { Link } from '../../src/hsm/protocol/link.ts';
+import { HsmLink } from '../../src/hsm/protocol/link.ts';
 import { BrokerProcess } from '../../src/hsm-host/broker/process.ts';
 import { waitFor } from '../support/cloudhsm.ts';
 import { ADMIN, TestCluster } from '../support/hsm-cluster.ts';
@@ -23,7 +23,7 @@ after(() => {
 
 test('each connection needs the PIN, a refused one is not tried again, and the broker ends with the last', async () => {
   const connect = async () =>
-    new Link(await broker.connect(spy.entry), toBroker, { pauseWhenBlocked: false });
+    new HsmLink(await broker.connect(spy.entry), toBroker, { pauseWhenBlocked: false });
   const [right, wrong] = [await connect(), await connect()];
   await right.call('login', { pin: token.pin, isEntered: true });
   await right.call('generateKey', { label: 'key' });

@@ -17,7 +17,7 @@ import { join } from 'node:path';
 import { after, type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
 import { parse, parseAllDocuments } from 'yaml';
-import { lockholmVersion } from '../../src/cli/version.ts';
+import { lockholmVersion } from '../../src/platform/files/version.ts';
 import { until } from '../backup/site.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';
 import { freeAddress } from '../support/free-address.ts';

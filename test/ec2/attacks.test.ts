@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { Captures, type CapturesParts } from '../../src/backup/volumes/captures.ts';
+import type { Term } from '../../src/platform/database/leader.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import { joinChanges } from '../../src/platform/database/table.ts';
 import { JobRunner, type JobRunnerOptions } from '../../src/platform/jobs/job-runner.ts';
-import type { Term } from '../../src/platform/jobs/leader.ts';
 import type { OperationRow, ServiceCall } from '../../src/platform/service/operation.ts';
 import { completeSnapshot, putSnapshotBlock } from '../../src/services/ebs/operations/index.ts';
 import { Attachments } from '../../src/services/ec2/attachments.ts';

@@ -59,7 +59,7 @@ const rules: readonly Rule[] = [
       'core/',
       'platform/audit/',
       'hsm-host/preshared-key.ts',
-      'server/front/shared-journal.ts',
+      'log/shared-journal.ts',
     ],
     catches: ['randomBytes(32)', 'randomFillSync(b)'],
   },
@@ -70,9 +70,16 @@ const rules: readonly Rule[] = [
     catches: ['Math.random()'],
   },
   {
-    name: 'only platform/processes/, server/, the two hosts and cli/ start processes',
+    name: 'only platform/processes/, server/, seal/supervisor/, the two hosts and cli/ start processes',
     pattern: /\b(?:spawn|spawnSync|execFile|execFileSync|execSync|fork)\(/,
-    allowed: ['platform/processes/', 'server/', 'hsm-host/', 'volume-host/host-process.ts', 'cli/'],
+    allowed: [
+      'platform/processes/',
+      'server/',
+      'seal/supervisor/',
+      'hsm-host/',
+      'volume-host/host-process.ts',
+      'cli/',
+    ],
     catches: ['spawn(process.execPath)', 'fork(path)'],
   },
   {
@@ -104,7 +111,14 @@ test('node:child_process, node:sqlite and node:worker_threads are imported where
   const homes = new Map([
     [
       'node:child_process',
-      ['platform/processes/', 'server/', 'hsm-host/', 'volume-host/host-process.ts', 'cli/'],
+      [
+        'platform/processes/',
+        'server/',
+        'seal/supervisor/',
+        'hsm-host/',
+        'volume-host/host-process.ts',
+        'cli/',
+      ],
     ],
     ['node:sqlite', ['platform/database/sqlite/']],
     ['node:worker_threads', ['platform/database/sqlite/', 'platform/audit/', 'services/s3/content/body-']],

@@ -1,10 +1,11 @@
 /** A host on another machine is not trusted. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Link, type Routes, routesOf } from '../../src/hsm/protocol/link.ts';
+import { HsmLink } from '../../src/hsm/protocol/link.ts';
 import { HostClient } from '../../src/hsm-host/client.ts';
 import { toFront, toHost } from '../../src/hsm-host/messages.ts';
 import { makePair } from '../../src/platform/processes/socket-pair.ts';
+import { type Routes, routesOf } from '../../src/wire/link.ts';
 import { waitFor } from '../support/cloudhsm.ts';
 
 test('the status of unknown HSMs is ignored', async () => {
@@ -13,7 +14,7 @@ test('the status of unknown HSMs is ignored', async () => {
   client.attach(near);
   const { identify } = toHost;
   const routes: Routes = routesOf({ identify }, { identify: () => ({ machine: 'm' }) });
-  const host = new Link(far, toFront, { routes, pauseWhenBlocked: false });
+  const host = new HsmLink(far, toFront, { routes, pauseWhenBlocked: false });
   await waitFor('the machine', async () => client.machineId);
   const said = { running: true, problem: '', state: 0, mode: 0, reason: '', csr: '', clusterCertificate: '' };
   const also = { trustAnchor: '', certificate: '', identity: Buffer.alloc(0), changes: 0, saved: 0 };

@@ -2,13 +2,13 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { test } from 'node:test';
 import { toHsm } from '../../src/hsm/protocol/host-messages.ts';
-import { Link } from '../../src/hsm/protocol/link.ts';
+import { HsmLink } from '../../src/hsm/protocol/link.ts';
 import { makePair } from '../../src/platform/processes/socket-pair.ts';
 
 test('each call has its own deadline, which does not delay later ones', async () => {
   const [near, far] = await makePair();
   far.resume();
-  const link = new Link(near, toHsm, { pauseWhenBlocked: true, deadlineMs: 20 });
+  const link = new HsmLink(near, toHsm, { pauseWhenBlocked: true, deadlineMs: 20 });
   let ended = false;
   const long = link.call('readBackup', { offset: 0, length: 1 }, 60_000).finally(() => {
     ended = true;
@@ -24,7 +24,7 @@ test('each call has its own deadline, which does not delay later ones', async ()
 test('the first of many calls are sent while the others are encoded', async () => {
   const [near, far] = await makePair();
   far.resume();
-  const link = new Link(near, toHsm, { pauseWhenBlocked: true });
+  const link = new HsmLink(near, toHsm, { pauseWhenBlocked: true });
   const calls: Promise<unknown>[] = [];
   const call = (count: number) => {
     for (let i = 0; i < count; i += 1) calls.push(link.call('describe', {}));

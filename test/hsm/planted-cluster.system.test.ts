@@ -7,9 +7,10 @@ import { connect } from 'node:tls';
 import { newKey, selfSigned, spkiOfKey } from '../../src/hsm/certificates.ts';
 import { encodeValue, kinds } from '../../src/hsm/files/objects.ts';
 import { createPeerLinkHandlers, type ReplicaHooks } from '../../src/hsm/members/replica.ts';
-import { Link, routesOf } from '../../src/hsm/protocol/link.ts';
+import { HsmLink } from '../../src/hsm/protocol/link.ts';
 import { PEER_ALPN, PEER_VERSION, peerMessages } from '../../src/hsm/protocol/peer-messages.ts';
 import { makePair } from '../../src/platform/processes/socket-pair.ts';
+import { routesOf } from '../../src/wire/link.ts';
 import { ADMIN, refusal, TestCluster } from '../support/hsm-cluster.ts';
 import type { HostedHsm } from '../support/hsm-host.ts';
 import { copyVault } from '../support/hsm-vault.ts';
@@ -32,7 +33,7 @@ async function linkTo(hsm: HostedHsm, hsmId: string, key: KeyObject) {
     return {};
   };
   const routes = routesOf(peerMessages, { meet, changes: () => ({}), caughtUp: () => ({}) });
-  const link = new Link(socket, peerMessages, { routes, pauseWhenBlocked: false });
+  const link = new HsmLink(socket, peerMessages, { routes, pauseWhenBlocked: false });
   await met.promise;
   return link;
 }

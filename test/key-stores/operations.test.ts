@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
+import { tables } from '../../src/operator/subsystems.ts';
 import { bindingOf, tokenTables } from '../../src/seal/domain-keys/token-rows.ts';
 import { credentialBinding, credentialTable, keyStoreTable } from '../../src/services/kms/key-store.ts';
 import { makeCustomerCa } from '../support/customer-ca.ts';
@@ -82,8 +83,11 @@ test('a rotation of the domain key re-encrypts the stored password', async () =>
   const [row] = await rows.scan(credentialTable, '', { limit: 1 });
   const [found] = await rows.scan(keyStoreTable, '', { limit: 1 });
   assert.ok(row && found);
-  assert.ok(tokenTables.includes('store-credential'));
-  assert.deepEqual(await bindingOf('store-credential', row, rows), credentialBinding(found.value));
+  assert.ok(tokenTables(tables).some(({ name }) => name === 'store-credential'));
+  assert.deepEqual(
+    await bindingOf(tables.tableNamed('store-credential').as(), row, rows),
+    credentialBinding(found.value),
+  );
 });
 
 test(

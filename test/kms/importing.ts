@@ -2,8 +2,9 @@
 
 import assert from 'node:assert/strict';
 import { DAY_MS } from '../../src/core/clock.ts';
+import { tables } from '../../src/operator/subsystems.ts';
 import { dueTimeOf, jobTable } from '../../src/platform/jobs/job-record.ts';
-import { tokenTable } from '../../src/seal/domain-keys/token-rows.ts';
+import type { TokenRow } from '../../src/seal/domain-keys/token-rows.ts';
 import { type LineageRecord, lineagePrefix, lineageTable } from '../../src/services/kms/lineage.ts';
 import { ACCOUNT, REGION, type TestKms } from '../support/kms.ts';
 import { oaep } from '../support/wrapping.ts';
@@ -64,7 +65,9 @@ export function importing(kms: () => TestKms) {
     return found.map(({ value }) => value);
   };
   const rowsOf = (table: 'material' | 'import-key', KeyId: string) =>
-    kms().rows.scan(tokenTable(table), `${ACCOUNT}/${REGION}/${KeyId}/`, { limit: 100 });
+    kms().rows.scan(tables.tableNamed(table).as<TokenRow>(), `${ACCOUNT}/${REGION}/${KeyId}/`, {
+      limit: 100,
+    });
   return {
     emptyKey,
     describe,

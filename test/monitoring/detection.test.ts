@@ -10,13 +10,15 @@ import { HttpHead } from '../../src/core/http-head.ts';
 import { HOME_REGION } from '../../src/core/ids.ts';
 import { JsonLog } from '../../src/core/log.ts';
 import { FailedAuthentication } from '../../src/operator/monitoring/failed-authentication.ts';
-import { type Detectors, Monitor } from '../../src/operator/monitoring/monitor.ts';
+import { listProblems, Monitor } from '../../src/operator/monitoring/monitor.ts';
+import { allProblems, subsystems } from '../../src/operator/subsystems.ts';
 import { openTls } from '../../src/operator/tls/tls.ts';
 import { Validity } from '../../src/operator/tls/validity.ts';
 import { toCloudTrail } from '../../src/platform/audit/cloudtrail.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
 import { openJournal } from '../../src/platform/audit/journal/journal.ts';
 import { readJournalFiles } from '../../src/platform/audit/journal/read-files.ts';
+import { problemLevels } from '../../src/platform/service/problems.ts';
 import type { Settings } from '../../src/settings/settings.ts';
 import { collect, NODE, temporaryFolder } from '../audit/sample.ts';
 
@@ -64,8 +66,9 @@ test('a state that cannot be read is a problem, and does not block or multiply i
   t.mock.timers.enable({ apis: ['setTimeout'] });
   const hung = Promise.withResolvers<number>();
   const read = t.mock.fn(() => hung.promise);
-  const monitor = new Monitor(new Proxy({} as Detectors<number>, { get: () => () => undefined }), read, log);
-  const kinds = async () => (await monitor.inspect()).problems.map(({ kind }) => kind);
+  const problems = { read, kinds: {} };
+  const monitor = new Monitor([{ definition: { problems }, started: undefined }], log);
+  const kinds = async () => (await monitor.inspect()).map(({ kind }) => kind);
   const first = kinds();
   t.mock.timers.tick(3_000);
   assert.deepEqual(
@@ -75,7 +78,14 @@ test('a state that cannot be read is a problem, and does not block or multiply i
   hung.reject(new Error('damaged'));
   assert.deepEqual(await kinds(), ['StateUnreadable']);
   read.mock.mockImplementation(async () => 7);
-  assert.deepEqual(await monitor.inspect(), { problems: [], state: 7 });
+  assert.deepEqual([await monitor.inspect(), monitor.stateOf(problems)], [[], 7]);
+});
+
+test('problems are listed by level, and no two subsystems may declare the same kind', () => {
+  const levels = allProblems.map(({ level }) => level);
+  assert.deepEqual([...new Set(levels)], problemLevels);
+  assert.deepEqual(levels, Object.values(Object.groupBy(levels, (level) => level)).flat());
+  assert.throws(() => listProblems([subsystems.seal, subsystems.seal]), /same name/);
 });
 
 const now = Date.now();

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { problemKinds, problemRows } from '../../src/operator/monitoring/problems.ts';
+import { allProblems } from '../../src/operator/subsystems.ts';
 import { temporaryFolder } from '../audit/sample.ts';
 import { root } from '../clients/environment.ts';
 import { requirePrograms } from '../support/programs.ts';
@@ -25,8 +25,8 @@ const firesAt = (kind: string, minute: number, input: Readonly<Record<string, st
 
 test('every alert fires after its delay, and not before', async (t) => {
   const tests = [
-    ...problemKinds.map((kind) =>
-      firesAt(kind, 1 + problemRows[kind].minutes, { [`lockholm_problem{kind="${kind}"}`]: '0 1x60' }),
+    ...allProblems.map(({ kind, minutes }) =>
+      firesAt(kind, 1 + minutes, { [`lockholm_problem{kind="${kind}"}`]: '0 1x60' }),
     ),
     firesAt('Down', 2, { [UP]: '1 0x9' }),
     firesAt('Down', 2, { [UP]: '1 stale' }),

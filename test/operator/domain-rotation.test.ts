@@ -4,12 +4,13 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
 import { domainKeyOf } from '../../src/engine/protocol/token-header.ts';
+import { tables } from '../../src/operator/subsystems.ts';
 import { newRootAccessKey } from '../../src/platform/auth/access-keys.ts';
 import { retryConflicts } from '../../src/platform/database/conflict.ts';
 import { joinChanges } from '../../src/platform/database/table.ts';
 import { rotationStatus, scheduleRotation } from '../../src/seal/domain-keys/rotation.ts';
 import { beginDueRotation } from '../../src/seal/domain-keys/rotation-schedule.ts';
-import { tokenOf, tokenTable, tokenTables } from '../../src/seal/domain-keys/token-rows.ts';
+import { tokenOf, tokenTables } from '../../src/seal/domain-keys/token-rows.ts';
 import { type KeyRecord, keyTable } from '../../src/services/kms/key.ts';
 import { materialTable } from '../../src/services/kms/materials.ts';
 import { rotateMaterial } from '../../src/services/kms/rules/rotation.ts';
@@ -28,8 +29,8 @@ import {
 
 async function tokensByDomainKey(node: TestNode): Promise<Record<number, number>> {
   const counts: Record<number, number> = {};
-  for (const table of tokenTables) {
-    for (const { value } of await node.rows.scan(tokenTable(table), '', { limit: 10_000 })) {
+  for (const table of tokenTables(tables)) {
+    for (const { value } of await node.rows.scan(table, '', { limit: 10_000 })) {
       const id = domainKeyOf(tokenOf(value));
       counts[id] = (counts[id] ?? 0) + 1;
     }

@@ -9,8 +9,10 @@ import { canonicalContext } from '../../src/core/encryption-context.ts';
 import { assertDefined, parseAccountId, parseRegion, rootArn } from '../../src/core/ids.ts';
 import type { JsonObject } from '../../src/core/json.ts';
 import { StepBudget } from '../../src/core/step-budget.ts';
+import { accountOperations } from '../../src/operator/accounts/index.ts';
 import type { OperatorParts } from '../../src/operator/parts.ts';
 import { operatorService } from '../../src/operator/service.ts';
+import { tables } from '../../src/operator/subsystems.ts';
 import { operatorCaller } from '../../src/platform/api/operator-json.ts';
 import type { EncodedEvent, EventFacts } from '../../src/platform/audit/contract.ts';
 import { parseBody, parseEnvelope } from '../../src/platform/audit/entry.ts';
@@ -109,7 +111,7 @@ export async function startNode(
     region: REGION,
     log: (event: string, facts: object) => logged.push(`${event} ${JSON.stringify(facts)}`),
   };
-  const domain = new Domain({ ...parts, store, engine: engines.engine });
+  const domain = new Domain({ ...parts, store, tables, engine: engines.engine });
   const engine = reloadingEngine(engines.engine, () => domain.refresh());
   const authenticator = engineAuthenticator(engine);
   const rows = await openRows(domain.guardedStore, authenticator);
@@ -156,7 +158,7 @@ export async function startNode(
     parts,
     logged,
     jobs(settleMs = 100) {
-      const handlers = { [ROTATION_JOB]: rotationJob({ domain, rows, engine, erase, settleMs }) };
+      const handlers = { [ROTATION_JOB]: rotationJob({ domain, rows, tables, engine, erase, settleMs }) };
       const guard = new ClockGuard({ rows, lastTime: () => journal.lastTime });
       const runner = new JobRunner({ rows, clock, handlers, guard, log: parts.log, owner: NODE, pollMs: 20 });
       runners.push(runner);
@@ -266,14 +268,10 @@ export function callIam(
 }
 
 /** A call over the operator's socket, of an operation that needs no more than rows. */
-export const callOperator = (node: TestNode, name: string, request: object): Promise<unknown> =>
-  perform(
-    node,
-    operatorService({ rows: node.rows, sealedRules: () => 0 } as unknown as OperatorParts),
-    name,
-    STAFF,
-    request,
-  );
+export function callOperator(node: TestNode, name: string, request: object): Promise<unknown> {
+  const parts = { rows: node.rows, sealedRules: () => 0 } as unknown as OperatorParts;
+  return perform(node, operatorService(parts, accountOperations(parts)), name, STAFF, request);
+}
 
 /** As the pipeline does it: rows and event in one commit. */
 async function perform(node: TestNode, service: Service, name: string, caller: Caller, request: object) {

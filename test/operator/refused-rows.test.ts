@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { hasRefusedRows } from '../../src/log/operations/refused-rows.ts';
 import { indexJob } from '../../src/log/rebuild-indexes.ts';
+import { tables } from '../../src/operator/subsystems.ts';
 import type { FreshRows } from '../../src/platform/audit/fresh-rows/fresh-rows.ts';
 import { keyOf } from '../../src/platform/audit/fresh-rows/state-map.ts';
 import { nameTable } from '../../src/platform/auth/directory/directory.ts';
@@ -35,7 +36,7 @@ test('a rebuild frees the names of removed users, and returns theirs to revived 
     ...[user('AIDA1', 'd'), user('AIDA2', 'd'), user('AIDA3', 'd'), named('d', 'AIDA2')],
     user('AIDAUNNAMED', 'e'),
   ]);
-  await indexJob(rows).run({} as JobRequest, { signal: t.signal } as JobContext);
+  await indexJob(rows, tables).run({} as JobRequest, { signal: t.signal } as JobContext);
   const ids = (await rows.scan(nameTable, '', { limit: 10 })).map(({ value }) => value.id);
   assert.deepEqual(ids, [null, 'AIDAREVIVED', 'AIDAFORMER', 'AIDA2', 'AIDAUNNAMED']);
 });
@@ -46,7 +47,7 @@ test('a rebuild frees the external key of a removed KMS key, and reserves that o
     ['key', `${OWN}/us-east-1/1`, { account: OWN, region: 'us-east-1', id: '1', inExternalStore }],
     ['external-key', `${OWN}/us-east-1/cks-1/removed`, { keyId: '2' }],
   ]);
-  await indexJob(rows).run({} as JobRequest, { signal: t.signal } as JobContext);
+  await indexJob(rows, tables).run({} as JobRequest, { signal: t.signal } as JobContext);
   const entries = (await rows.scan(externalKeyTable, '', { limit: 10 })).map(({ id, value }) => [id, value]);
   assert.deepEqual(entries, [[`${OWN}/us-east-1/cks-1/revived`, { keyId: '1' }]]);
 });

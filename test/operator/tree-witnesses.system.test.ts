@@ -9,7 +9,7 @@ import { signatureLine, verifierKey } from '../../src/core/tlog/note.ts';
 import { describeLog } from '../../src/custody/report/checkpoint.ts';
 import { describeCheckpoint } from '../../src/log/operations/tree.ts';
 import type { TreeParts } from '../../src/log/tree/parts.ts';
-import { Leadership } from '../../src/platform/jobs/leader.ts';
+import { Leadership } from '../../src/platform/database/leader.ts';
 import { testRules } from '../support/custodians.ts';
 import { startCarelessWitness } from '../support/witness.ts';
 import { eventually } from './node.ts';

@@ -10,9 +10,9 @@ import { digestHash, isDigest, isDigested, parseDigest } from '../../src/platfor
 import type { JournalEntry } from '../../src/platform/audit/contract.ts';
 import { entryAccount, leafHash } from '../../src/platform/audit/entry.ts';
 import { chainsTable, TREE_ROW, tileId, tileTable, treeTable } from '../../src/platform/audit/tree-rows.ts';
+import { Leadership } from '../../src/platform/database/leader.ts';
 import { settingTable } from '../../src/platform/database/table.ts';
 import { treeHeadsPath } from '../../src/platform/files/data-files.ts';
-import { Leadership } from '../../src/platform/jobs/leader.ts';
 import { recordedSince } from '../../src/seal/domain-keys/recorded-state.ts';
 import { testRules } from '../support/custodians.ts';
 import { ACCOUNT, eventually, journalled, startNode } from './node.ts';

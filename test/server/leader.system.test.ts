@@ -15,7 +15,7 @@ import { systemClock } from '../../src/core/clock.ts';
 import { FIRST_ACCOUNT as AccountId } from '../../src/core/ids.ts';
 import { JsonLog } from '../../src/core/log.ts';
 import { loadSeal, openByFile } from '../../src/engine/seal/file.ts';
-import type { Term } from '../../src/platform/jobs/leader.ts';
+import type { Term } from '../../src/platform/database/leader.ts';
 import { openStoreAndJournal } from '../../src/server/front/store-and-journal.ts';
 import { LiveSettings } from '../../src/settings/live.ts';
 import { loadSettings } from '../../src/settings/settings.ts';

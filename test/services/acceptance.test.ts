@@ -11,8 +11,8 @@ import { setTimeout } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { domainKeyOf } from '../../src/engine/protocol/token-header.ts';
-import { indexes } from '../../src/log/rebuild-indexes.ts';
-import { allTables } from '../../src/operator/tables.ts';
+import { indexesOf } from '../../src/log/rebuild-indexes.ts';
+import { allTables, tables } from '../../src/operator/subsystems.ts';
 import { journalPath, storePath } from '../../src/platform/files/data-files.ts';
 import { principalOf } from '../../src/platform/service/definition.ts';
 import type { TokenRow } from '../../src/seal/domain-keys/token-rows.ts';
@@ -241,7 +241,7 @@ test('every read has the same outcome after the domain key has been rotated and 
     domain = await callOperator(server.data, 'DescribeDomain', {});
     assert.equal(domain.Rotation?.FailedRuns ?? 0, 0, server.logged());
   } while (domain.Rotation !== undefined);
-  for (const table of tokenTables)
+  for (const { name: table } of tokenTables(tables))
     for (const { value } of await storedRows(table))
       assert.equal(domainKeyOf(tokenOf(value as TokenRow)), domain.CurrentKey, table);
   assert.deepEqual(await outcomes(), earlier);
@@ -338,7 +338,7 @@ test('a rebuild would give each index the entries that the calls gave it', async
   );
   succeeded(await call('iam:CreateAccountAlias', { AccountAlias: 'indexed' }));
   const empty = [];
-  for (const { name, sources, vacant } of indexes) {
+  for (const { name, sources, vacant } of indexesOf(tables)) {
     const derived = [];
     for (const { table, entries } of sources)
       for (const row of await storedRows(table.name))

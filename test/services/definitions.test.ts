@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import type { Call } from '../../src/core/call.ts';
 import type { Shape, StructureShape } from '../../src/core/shape.ts';
-import { allTables } from '../../src/operator/tables.ts';
+import { allTables, tables } from '../../src/operator/subsystems.ts';
 import type { Rows } from '../../src/platform/database/rows-contract.ts';
 import { FIRST_SCHEMA, newestSchema } from '../../src/platform/database/sqlite/migrate.ts';
 import type { Table } from '../../src/platform/database/table.ts';
@@ -113,11 +113,11 @@ test('creating a resource with tags needs the permission to tag', async () => {
   );
 });
 
-test('a write to a table that no service lists is refused', () => {
-  const store = guardTokens({ commit: () => undefined } as never, {} as never);
+test('a write to a table that no subsystem lists is refused', () => {
+  const store = guardTokens({ commit: () => undefined } as never, {} as never, tables);
   assert.throws(
     () => store.commit({ put: [{ table: 'unlisted' } as never] }),
-    /not in the tables of any service/,
+    /not in the tables of any subsystem/,
   );
 });
 
@@ -130,8 +130,13 @@ test('a rotation that an older version began visits every table, whatever their 
     },
   };
   let cursor: RewrapCursor | undefined = { table: 'material', after: 'a', seen: 0, rewrapped: 0 };
-  while (cursor !== undefined) cursor = await rewrapPage(cursor, { rows } as never);
-  assert.deepEqual(scanned.sort(), tokenTables.toSorted());
+  while (cursor !== undefined) cursor = await rewrapPage(cursor, { rows, tables } as never);
+  assert.deepEqual(
+    scanned.sort(),
+    tokenTables(tables)
+      .map(({ name }) => name)
+      .sort(),
+  );
 });
 
 test('tables have distinct names, and backups exclude those that say so', () => {
@@ -139,7 +144,7 @@ test('tables have distinct names, and backups exclude those that say so', () => 
   assert.deepEqual(
     allTables.filter(({ backup }) => backup === 'never').map(({ name }) => name),
     [
-      ...['console-key', 'node', 'leader', 'ended-seal', 'shared-settings'],
+      ...['shared-settings', 'node', 'leader', 'console-key', 'ended-seal'],
       ...['backup-progress', 'unsaved-key', 'journal-segment'],
       ...['import-key', 'unused-content', 'content-claim', 'snapshot-block'],
     ],

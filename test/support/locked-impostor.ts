@@ -8,9 +8,10 @@ import { readFileSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
 import { createServer } from 'node:tls';
 import { readSuperblock, type Superblock } from '../../src/hsm/files/superblock.ts';
-import { type Handlers, Link, routesOf } from '../../src/hsm/protocol/link.ts';
+import { HsmLink } from '../../src/hsm/protocol/link.ts';
 import { ALPN, messages } from '../../src/hsm/protocol/messages.ts';
 import { tlsIdentity } from '../../src/hsm/tls-identity.ts';
+import { type Handlers, routesOf } from '../../src/wire/link.ts';
 import type { HostedHsm } from './hsm-host.ts';
 
 export class LockedImpostor {
@@ -37,7 +38,7 @@ export class LockedImpostor {
     const options = { key: pem, cert: chain, ALPNProtocols: [ALPN], minVersion: 'TLSv1.3' } as const;
     this.#server = createServer(options, (socket) => {
       socket.on('data', (data: Buffer) => this.received.push(Buffer.from(data)));
-      new Link(socket, {}, { routes: routesOf(messages, handlers), pauseWhenBlocked: true });
+      new HsmLink(socket, {}, { routes: routesOf(messages, handlers), pauseWhenBlocked: true });
     });
   }
 

@@ -10,7 +10,12 @@ import { callUnchecked } from '../../src/cli/operator-client.ts';
 import { assertDefined, parseRegion } from '../../src/core/ids.ts';
 import { JsonLog } from '../../src/core/log.ts';
 import type { Declared } from '../../src/custody/declarations.ts';
+import { accountOperations } from '../../src/operator/accounts/index.ts';
+import { describeCustodians } from '../../src/operator/custodians/operations/describe-custodians.ts';
+import { reviewAction } from '../../src/operator/custodians/operations/review-action.ts';
 import { EngineWatch } from '../../src/operator/engine-watch.ts';
+import { acknowledgeClock } from '../../src/operator/operations/acknowledge-clock.ts';
+import { getStatus } from '../../src/operator/operations/get-status.ts';
 import type { OperatorParts } from '../../src/operator/parts.ts';
 import { operatorService } from '../../src/operator/service.ts';
 import { placeOperatorSocket } from '../../src/operator/socket.ts';
@@ -121,9 +126,14 @@ export async function startOperator(options: TestOperatorOptions = {}): Promise<
     journalled,
   });
   const caller = operatorCaller(UID, OPERATOR_ACCOUNT);
+  const operations = [
+    ...[getStatus, acknowledgeClock, describeCustodians, reviewAction].map((operation) => operation(parts)),
+    ...accountOperations(parts),
+    ...(options.more?.(parts) ?? []),
+  ];
   const listener = new HttpListener({
     pipeline,
-    protocols: [new OperatorJson(operatorService(parts, options.more?.(parts)), caller, region)],
+    protocols: [new OperatorJson(operatorService(parts, operations), caller, region)],
     log,
     unready: () => undefined,
   });

@@ -6,9 +6,10 @@ import { once } from 'node:events';
 import { connect } from 'node:tls';
 import { newKey, selfSigned, spkiOfKey } from '../../src/hsm/certificates.ts';
 import type { Change } from '../../src/hsm/files/vault.ts';
-import { Link, routesOf } from '../../src/hsm/protocol/link.ts';
+import { HsmLink } from '../../src/hsm/protocol/link.ts';
 import { PEER_ALPN, PEER_VERSION, peerMessages } from '../../src/hsm/protocol/peer-messages.ts';
 import { makePair } from '../../src/platform/processes/socket-pair.ts';
+import { routesOf } from '../../src/wire/link.ts';
 import type { HostedHsm } from './hsm-host.ts';
 
 export class UntrustedPeer {
@@ -21,7 +22,7 @@ export class UntrustedPeer {
   /** The other end has sent `meet`, so it accepted the link. */
   readonly met: Promise<void>;
   #met: () => void = () => undefined;
-  #link: Link<typeof peerMessages> | undefined;
+  #link: HsmLink<typeof peerMessages> | undefined;
 
   constructor(hsmId: string, clusterId: string) {
     this.hsmId = hsmId;
@@ -37,7 +38,7 @@ export class UntrustedPeer {
   get closed(): boolean {
     return this.link.closed;
   }
-  get link(): Link<typeof peerMessages> {
+  get link(): HsmLink<typeof peerMessages> {
     if (this.#link === undefined) throw new Error('not connected');
     return this.#link;
   }
@@ -66,7 +67,7 @@ export class UntrustedPeer {
       },
       caughtUp: () => ({}),
     });
-    this.#link = new Link(secured, peerMessages, { routes, pauseWhenBlocked: true });
+    this.#link = new HsmLink(secured, peerMessages, { routes, pauseWhenBlocked: true });
   }
 
   meet(version = PEER_VERSION): Promise<unknown> {

@@ -5,12 +5,19 @@ import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '../../core/errors.ts';
 import { coalesceRuns } from '../../platform/database/coalesce-runs.ts';
 import { ignoreConflict, retryConflicts } from '../../platform/database/conflict.ts';
+import type { Leader, Term } from '../../platform/database/leader.ts';
+import type { FrontRows } from '../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../platform/database/table.ts';
-import type { Term } from '../../platform/jobs/leader.ts';
+import type { ContinuousParts } from '../write/continuous.ts';
 import { ContinuousBackup } from '../write/continuous.ts';
 import type { NodeCommits } from './node-commits.ts';
 import { PROGRESS_ROW, PRUNE_ROW, progressTable, pruneTable, unsavedKeyTable } from './records.ts';
-import type { SharedBackupParts } from './shared-backup.ts';
+
+export interface SharedBackupParts extends Omit<ContinuousParts, 'beforeCut' | 'confirm'> {
+  readonly rows: FrontRows;
+  readonly leader: Leader;
+  readonly commits: NodeCommits;
+}
 
 /** How often the leader looks for commits, and a waiting node for progress. */
 export const POLL_MS = 25;

@@ -8,6 +8,7 @@ import type { CommitResult, Row, Store, StoreChange } from '../../platform/datab
 import { encodeContent } from '../../platform/database/row-content.ts';
 import type { FrontRows, RowAuthenticator, Stored } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
+import type { Tables } from '../../platform/database/table.ts';
 import { withCommit } from '../../platform/database/with-commit.ts';
 import { isKeyRow, keyRowsOf, mayHaveChanged, notBackedUp } from '../write/commit-tracker.ts';
 import { unsavedKeyTable } from './records.ts';
@@ -24,12 +25,14 @@ export interface TrackedBackup {
 export class NodeCommits {
   /** All reads and commits of the node MUST go through this store. */
   readonly store: Store;
+  readonly #tables: Tables;
   readonly #refusesInOutage: () => boolean;
   #backup: TrackedBackup | undefined;
   #rows: readonly Stored<{ readonly ids: readonly string[] }>[] = [];
   #unsaved: ReadonlySet<string> = new Set();
 
-  constructor(store: Store, refusesInOutage: () => boolean) {
+  constructor(store: Store, tables: Tables, refusesInOutage: () => boolean) {
+    this.#tables = tables;
     this.#refusesInOutage = refusesInOutage;
     // Another node may have created a key since this one read the change feed.
     const loadIfNew = async (found: readonly (Row | undefined)[]): Promise<void> => {
@@ -68,7 +71,8 @@ export class NodeCommits {
 
   /** See `CommitTracker.beforeAnswer`. */
   readonly beforeAnswer = (call: PipelineCall): Promise<void> | undefined => {
-    if (this.#backup === undefined || !(mayHaveChanged(call) || this.#needsUnsaved(call))) return undefined;
+    if (this.#backup === undefined || !(mayHaveChanged(call, this.#tables) || this.#needsUnsaved(call)))
+      return undefined;
     return this.#backup.save().then((isSaved) => {
       if (!isSaved && this.#needsUnsaved(call)) throw notBackedUp();
     });

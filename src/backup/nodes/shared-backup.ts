@@ -1,30 +1,21 @@
 /** The continuous backup of several nodes. The leader writes it, and every node waits for the position that it publishes. */
 
 import { setTimeout as delay } from 'node:timers/promises';
-import { allTables } from '../../operator/tables.ts';
 import { coalesceRuns } from '../../platform/database/coalesce-runs.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
 import { type ChangeEntry, StoreError } from '../../platform/database/contract.ts';
 import { LEASE_MS } from '../../platform/database/nodes.ts';
-import type { FrontRows, Stored } from '../../platform/database/rows-contract.ts';
-import type { Leader } from '../../platform/jobs/leader.ts';
+import type { Stored } from '../../platform/database/rows-contract.ts';
 import { BackupError } from '../errors.ts';
 import { accessThrough, repositoryProcess } from '../repository/access.ts';
 import type { Archive } from '../repository/archive.ts';
 import type { Point } from '../repository/point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import type { Backup, BackupState } from '../write/backup.ts';
-import type { ContinuousParts } from '../write/continuous.ts';
 import { readHead, readOwnHead } from '../write/session.ts';
+import type { SharedBackupParts } from './leader-backup.ts';
 import { LeaderBackup, POLL_MS } from './leader-backup.ts';
-import type { NodeCommits } from './node-commits.ts';
 import { PROGRESS_ROW, PRUNE_ROW, type Progress, progressTable, pruneTable } from './records.ts';
-
-export interface SharedBackupParts extends Omit<ContinuousParts, 'beforeCut' | 'confirm'> {
-  readonly rows: FrontRows;
-  readonly leader: Leader;
-  readonly commits: NodeCommits;
-}
 
 /** Calls wait for a leader this long, so that a change of leader ends no wait. */
 const SILENT_MS = 2 * LEASE_MS;
@@ -126,7 +117,7 @@ export class SharedBackup implements Backup {
   async #start(): Promise<void> {
     const { rows, leader } = this.#parts;
     this.#heard = performance.now();
-    for (const table of allTables.filter(({ backup }) => backup === 'sync'))
+    for (const table of this.#parts.source.allTables.filter(({ backup }) => backup === 'sync'))
       rows.watch(table, (changes) => this.#noteSync(changes));
     rows.watch(progressTable, () => this.#load());
     await this.#load();

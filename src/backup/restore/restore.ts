@@ -16,7 +16,6 @@ import type { RetentionStart } from '../../platform/audit/journal/retention.ts';
 import { SegmentReader } from '../../platform/audit/journal/segment-reader.ts';
 import type { BucketSettings } from '../../platform/bucket/settings.ts';
 import type { OutboxRow } from '../../platform/database/contract.ts';
-import { openDataFolder } from '../../platform/database/data-folder.ts';
 import type { Database } from '../../platform/database/postgres/database.ts';
 import { requireEmpty } from '../../platform/database/postgres/loader.ts';
 import type { StoreLoader } from '../../platform/database/sqlite/loader.ts';
@@ -31,6 +30,7 @@ import {
   restoreMarkPath,
   storePath,
 } from '../../platform/files/data-files.ts';
+import { openDataFolder } from '../../platform/files/data-folder.ts';
 import { syncFolder } from '../../platform/files/durable-file.ts';
 import { ignoreMissing } from '../../platform/files/missing-files.ts';
 import type { ClusterImage } from '../../services/cloudhsm/index.ts';

@@ -25,6 +25,10 @@ export interface RestoreRecord extends Pick<RestoreMark, 'id' | 'time' | 'newest
 export const restoreTable = settingTable.as<RestoreRecord>();
 export const RESTORE_ROW = 'restore';
 
+/** Like `Suspension.isDrill`, but reads the row now. */
+export const isRestoredCopy = async (rows: Rows): Promise<boolean> =>
+  (await rows.get(restoreTable, RESTORE_ROW))?.value.promoted === 'no';
+
 export class Suspension {
   readonly #rows: Rows;
   readonly #loads = new TaskQueue();

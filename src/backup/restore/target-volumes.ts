@@ -3,7 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import { mkdir, readdir, rm } from 'node:fs/promises';
 import { join, relative, sep } from 'node:path';
-import { openDataFolder } from '../../platform/database/data-folder.ts';
+import { openDataFolder } from '../../platform/files/data-folder.ts';
 import { replaceFileDurably } from '../../platform/files/durable-file.ts';
 import { ignoreMissing } from '../../platform/files/missing-files.ts';
 import { hostIdPath, volumesPath } from '../../volume-host/layout.ts';

@@ -2,12 +2,12 @@
 
 import { existsSync, readFileSync } from 'node:fs';
 import { ServiceError } from '../../core/errors.ts';
-import { tableNamed } from '../../operator/tables.ts';
 import type { PipelineCall } from '../../platform/api/call.ts';
 import { coalesceRuns } from '../../platform/database/coalesce-runs.ts';
 import type { CommitResult, RowRef, Store, StoreChange } from '../../platform/database/contract.ts';
 import { decodeRow } from '../../platform/database/row-content.ts';
 import type { RowsChange } from '../../platform/database/rows-contract.ts';
+import type { Tables } from '../../platform/database/table.ts';
 import { withCommit } from '../../platform/database/with-commit.ts';
 import { unsavedKeysPath } from '../../platform/files/data-files.ts';
 import { replaceFileDurably } from '../../platform/files/durable-file.ts';
@@ -28,9 +28,11 @@ export const notBackedUp = (): ServiceError =>
     'server',
   );
 
-const isSync = ({ table }: RowRef): boolean => tableNamed(table).backup === 'sync';
-const writesSync = ({ put = [], delete: deleted = [] }: StoreChange | RowsChange): boolean =>
-  put.some(isSync) || deleted.some(isSync);
+function writesSync({ put = [], delete: deleted = [] }: StoreChange | RowsChange, tables: Tables): boolean {
+  const isSync = ({ table }: RowRef): boolean => tables.tableNamed(table).backup === 'sync';
+  return put.some(isSync) || deleted.some(isSync);
+}
+
 export const isKeyRow = ({ table }: RowRef): boolean =>
   table === keyTable.name || table === materialTable.name;
 
@@ -40,8 +42,8 @@ function rowIdOfKey(arn: string): string {
 }
 
 /** Whether a call has changed a `sync` table. One without a commit of its own may confirm another's change. */
-export const mayHaveChanged = ({ change, bound }: PipelineCall): boolean =>
-  change === undefined ? !bound.operation.readOnly : writesSync(change);
+export const mayHaveChanged = ({ change, bound }: PipelineCall, tables: Tables): boolean =>
+  change === undefined ? !bound.operation.readOnly : writesSync(change, tables);
 
 /** Returns the ids of the keys and the key material that a call's response depends on. */
 export const keyRowsOf = ({ record, change, operation }: PipelineCall): readonly string[] => [
@@ -61,6 +63,7 @@ export class CommitTracker {
   backup: Pick<ContinuousBackup, 'save' | 'probe' | 'wake'> | undefined;
   /** See `BackupSource.passwordChanges`. */
   passwordChanges = 0;
+  readonly #tables: Tables;
   readonly #refusesInOutage: () => boolean;
   /** Commits to `sync` tables. The first stands for those of the last run. */
   #commits = 1;
@@ -70,10 +73,11 @@ export class CommitTracker {
   /** Writes `#unsaved` to a file, so that a restart in an outage does not put that material to use. */
   readonly #storeUnsaved: () => Promise<void>;
 
-  constructor(store: Store, data: string, refusesInOutage: () => boolean) {
+  constructor(store: Store, tables: Tables, data: string, refusesInOutage: () => boolean) {
     this.store = withCommit(store, (change) =>
-      writesSync(change) ? this.#commit(store, change) : store.commit(change),
+      writesSync(change, tables) ? this.#commit(store, change) : store.commit(change),
     );
+    this.#tables = tables;
     this.#refusesInOutage = refusesInOutage;
     const path = unsavedKeysPath(data);
     const stored: [string, boolean][] = existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')) : [];
@@ -120,7 +124,7 @@ export class CommitTracker {
   readonly beforeAnswer = (call: PipelineCall): Promise<void> | undefined => {
     if (this.backup === undefined || (this.#saved === this.#commits && this.#unsaved.size === 0))
       return undefined;
-    if (!mayHaveChanged(call) && !this.#needsUnsaved(call)) return undefined;
+    if (!mayHaveChanged(call, this.#tables) && !this.#needsUnsaved(call)) return undefined;
     return this.backup.save().then(() => {
       if (this.#needsUnsaved(call) && this.#refusesInOutage()) throw notBackedUp();
     });

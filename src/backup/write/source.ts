@@ -11,7 +11,7 @@ import { scanSegment } from '../../platform/audit/journal/segment-scan.ts';
 import type { Row, Store, StoreCut } from '../../platform/database/contract.ts';
 import { macText } from '../../platform/database/row-content.ts';
 import type { RowAuthenticator, Rows, Stored } from '../../platform/database/rows-contract.ts';
-import type { FileRef, Table } from '../../platform/database/table.ts';
+import type { FileRef, Table, Tables } from '../../platform/database/table.ts';
 import { JOURNAL_FOLDER } from '../../platform/files/data-files.ts';
 import type { Domain } from '../../seal/domain-keys/domain.ts';
 import type { ClusterImages } from '../../services/cloudhsm/index.ts';
@@ -25,7 +25,7 @@ import type { RepositoryAccess } from '../repository/removals.ts';
 import { copyName } from '../repository/repository.ts';
 import type { Captures } from '../volumes/captures.ts';
 
-export interface BackupSource {
+export interface BackupSource extends Tables {
   readonly data: string;
   readonly node: string;
   readonly lockholm: string;
@@ -42,7 +42,6 @@ export interface BackupSource {
   readonly bucket?: Pick<ContentBucket, 'locate'> | undefined;
   /** Whether the server has a repository. If not, captures last only as long as a lone snapshot is being written. */
   readonly isContinuous: boolean;
-  readonly tableNamed: (name: string) => Table<object>;
   /** See `ServiceContent.listedFiles`. */
   readonly listedFiles: (table: Table<object>, row: Stored<object>) => Promise<readonly FileRef[]>;
   /** Counts the commits that changed the password of a key store. */

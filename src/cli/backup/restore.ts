@@ -83,7 +83,7 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
       const repository = client && bucketRepository(client, await openCipher(self, settings));
       // These load the services, which the other commands do not need.
       const { restoreBackup } = await import('../../backup/restore/restore.ts');
-      const { allTables: tables } = await import('../../operator/tables.ts');
+      const { allTables: tables } = await import('../../operator/subsystems.ts');
       const line = progressLine();
       let shown = 0;
       const showLosses = (losses: readonly string[]): void => {

@@ -2,6 +2,7 @@ import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import type { HsmConnection } from '../../hsm/client/connection.ts';
 import { type Mode, modes } from '../../hsm/protocol/values.ts';
+import { HSM_PASSWORD } from '../../settings/hsm-variables.ts';
 import { Failure } from '../failure.ts';
 import { printNotice } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
@@ -15,7 +16,6 @@ import { passwordOption, readSecret } from './secrets.ts';
 import { addHsmOptions, type Selection } from './selection.ts';
 import { KEEP_CODE } from './unlock-code/keep.ts';
 import { recordSavedCode } from './unlock-code/record-saved.ts';
-import { HSM_PASSWORD } from './variables.ts';
 
 interface Options extends Selection {
   readonly user: string;

@@ -1,10 +1,10 @@
 import { type Command, Option } from 'commander';
 import type { ShownSavedCluster } from '../../services/cloudhsm/operator/saved-clusters.ts';
+import { HSM_CLUSTER_ID } from '../../settings/hsm-variables.ts';
 import { Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { addServerOptions } from '../program.ts';
 import { type Answer, setAnswerAction } from './answer.ts';
-import { HSM_CLUSTER_ID } from './variables.ts';
 
 interface Options {
   readonly data: string;

@@ -4,12 +4,12 @@ import type { HsmConnection } from '../../hsm/client/connection.ts';
 import { proveUnlockCode } from '../../hsm/client/unlock.ts';
 import { HsmError } from '../../hsm/protocol/errors.ts';
 import { type UserRole, userRoles } from '../../hsm/protocol/values.ts';
+import { HSM_PASSWORD, HSM_UNLOCK_CODE, HSM_USER } from '../../settings/hsm-variables.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { type ConnectedHsm, withAnyHsm } from './connect.ts';
 import { rememberGeneration } from './generations.ts';
 import { readSecret } from './secrets.ts';
 import { addHsmOptions, type Selection } from './selection.ts';
-import { HSM_PASSWORD, HSM_UNLOCK_CODE, HSM_USER } from './variables.ts';
 
 export interface LoginOptions extends Selection {
   readonly user?: string;

@@ -1,7 +1,7 @@
 /** Reads the new password of a user. */
 import type { Command } from 'commander';
+import { HSM_NEW_PASSWORD } from '../../settings/hsm-variables.ts';
 import { passwordOption, readSecret } from './secrets.ts';
-import { HSM_NEW_PASSWORD } from './variables.ts';
 
 export interface NewPasswordOptions {
   readonly newPasswordFile?: string;

@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import { addressText } from '../../hsm/client/address.ts';
 import type { HsmAddress } from '../../hsm/client/connection.ts';
 import type { HsmClusters } from '../../services/cloudhsm/operator/list-hsm-clusters.ts';
+import { HSM_PASSWORD, HSM_UNLOCK_CODE } from '../../settings/hsm-variables.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import {
   ADMIN,
@@ -14,7 +15,6 @@ import {
 } from './cluster-profile.ts';
 import type { LoginOptions } from './login.ts';
 import { parseAddress } from './selection.ts';
-import { HSM_PASSWORD, HSM_UNLOCK_CODE } from './variables.ts';
 
 type Given = Partial<LoginOptions> & {
   readonly data: string;

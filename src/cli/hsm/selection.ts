@@ -2,12 +2,17 @@
 import { readFile } from 'node:fs/promises';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { HsmAddress } from '../../hsm/client/connection.ts';
+import {
+  HSM_ADDRESSES,
+  HSM_CLUSTER_ID,
+  HSM_CLUSTER_KEY,
+  HSM_TRUST_ANCHOR,
+} from '../../settings/hsm-variables.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { parsePath } from '../path-argument.ts';
 import { addServerOptions } from '../program.ts';
 import { fingerprint } from './fingerprint.ts';
-import { HSM_ADDRESSES, HSM_CLUSTER_ID, HSM_CLUSTER_KEY, HSM_TRUST_ANCHOR } from './variables.ts';
 
 export interface Selection {
   readonly hsm?: readonly HsmAddress[];

@@ -3,6 +3,7 @@ import { messageOf } from '../../core/errors.ts';
 import { unlock } from '../../hsm/client/unlock.ts';
 import { HsmError, type HsmErrorCode } from '../../hsm/protocol/errors.ts';
 import { hsmStates } from '../../hsm/protocol/values.ts';
+import { HSM_UNLOCK_CODE } from '../../settings/hsm-variables.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { type Answer, setAnswerAction } from './answer.ts';
 import { type ConnectedHsm, withEachHsm } from './connect.ts';
@@ -11,7 +12,6 @@ import { lastSeenGeneration } from './generations.ts';
 import { ask } from './prompt.ts';
 import { readSecret } from './secrets.ts';
 import { addHsmOptions, type Selection, targetsOf } from './selection.ts';
-import { HSM_UNLOCK_CODE } from './variables.ts';
 
 interface Options extends Selection {
   readonly unlockCodeFile?: string;

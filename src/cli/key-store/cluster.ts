@@ -4,6 +4,7 @@ import * as cloudhsm from '../../core/shapes/cloudhsmv2.ts';
 import type { HsmAddress } from '../../hsm/client/connection.ts';
 import { randomPassword } from '../../hsm/client/password.ts';
 import { userRoles } from '../../hsm/protocol/values.ts';
+import { HSM_PASSWORD } from '../../settings/hsm-variables.ts';
 import type { ApiClient } from '../api-client.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import {
@@ -15,7 +16,6 @@ import {
 } from '../hsm/cluster-profile.ts';
 import { type Credentials, credentials, type HsmSession, withSession } from '../hsm/login.ts';
 import { parseAddress, type Selection } from '../hsm/selection.ts';
-import { HSM_PASSWORD } from '../hsm/variables.ts';
 import { quoteForShell } from '../output.ts';
 import { poll, type TaskOptions } from '../task.ts';
 

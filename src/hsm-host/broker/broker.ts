@@ -1,10 +1,10 @@
 /** One session with a token, shared by the HSMs of a cluster, and opened again after every failure. */
 import { toBroker } from '../../hsm/protocol/broker-messages.ts';
 import { HsmError } from '../../hsm/protocol/errors.ts';
-import { type Routes, routesOf } from '../../hsm/protocol/link.ts';
 import { Pkcs11Error } from '../../pkcs11/errors.ts';
 import type { KeyHandle, TokenSession } from '../../pkcs11/session.ts';
 import { Pkcs11Token, type TokenSettings } from '../../pkcs11/token.ts';
+import { type Routes, routesOf } from '../../wire/link.ts';
 
 interface Login {
   readonly pin: string;

@@ -3,7 +3,7 @@
  * the data of calls. It exits once no HSM is connected, so that a locked cluster leaves no PIN and no session behind.
  */
 import type { Socket } from 'node:net';
-import { Link } from '../../hsm/protocol/link.ts';
+import { HsmLink } from '../../hsm/protocol/link.ts';
 import { exitWithParent } from '../../wire/parent.ts';
 import { createLog, errorOrigin } from '../../wire/process-log.ts';
 import { Broker } from './broker.ts';
@@ -31,7 +31,7 @@ function serve(socket: Socket, served: Broker): void {
     process.exit(0);
   };
   const failed = (error: unknown): void => log('broker-request-failed', errorOrigin(error));
-  new Link(
+  new HsmLink(
     socket,
     {},
     { routes: served.routes(), pauseWhenBlocked: true, reuseBuffer: true, failed, closed },

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { connect, type TLSSocket } from 'node:tls';
 import { HsmError } from '../protocol/errors.ts';
-import { Link } from '../protocol/link.ts';
+import { HsmLink } from '../protocol/link.ts';
 import {
   ALPN,
   KEY_PAIR_DEADLINE_MS,
@@ -32,12 +32,12 @@ const DEADLINE_MS = 10_000;
 export class HsmConnection {
   /** The verified identity of the HSM. */
   readonly peer: HsmPeer;
-  readonly #link: Link<typeof messages>;
+  readonly #link: HsmLink<typeof messages>;
   #open = true;
 
   private constructor(socket: TLSSocket, peer: HsmPeer, options: HsmConnectionOptions) {
     this.peer = peer;
-    this.#link = new Link(socket, messages, {
+    this.#link = new HsmLink(socket, messages, {
       pauseWhenBlocked: false,
       deadlineMs: options.deadlineMs ?? DEADLINE_MS,
       closed: () => {

@@ -1,8 +1,9 @@
 /** The host's end of the link with an HSM (protocol/host-messages.ts). */
 import type { Socket } from 'node:net';
 import type { FieldType } from '../../wire/codec.ts';
+import { routesOf } from '../../wire/link.ts';
 import { toHost, toHsm } from '../protocol/host-messages.ts';
-import { Link, routesOf } from '../protocol/link.ts';
+import { HsmLink } from '../protocol/link.ts';
 
 type ToHsmMessages = typeof toHsm;
 export type HostMessageName = keyof ToHsmMessages;
@@ -24,7 +25,7 @@ export interface HostLinkEvents {
 
 /** Sends the host's requests to one HSM, and passes the HSM's requests to `events`. */
 export class HostLink {
-  readonly #link: Link<ToHsmMessages>;
+  readonly #link: HsmLink<ToHsmMessages>;
 
   constructor(socket: Socket, events: HostLinkEvents) {
     const routes = routesOf(toHost, {
@@ -41,7 +42,7 @@ export class HostLink {
         return {};
       },
     });
-    this.#link = new Link(socket, toHsm, {
+    this.#link = new HsmLink(socket, toHsm, {
       routes,
       pauseWhenBlocked: true,
       failed: (error) => events.failed(error),

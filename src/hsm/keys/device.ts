@@ -8,7 +8,7 @@ import type { FieldType } from '../../wire/codec.ts';
 import type { DeviceKey } from '../files/objects.ts';
 import { toBroker } from '../protocol/broker-messages.ts';
 import { HsmError } from '../protocol/errors.ts';
-import { Link } from '../protocol/link.ts';
+import { HsmLink } from '../protocol/link.ts';
 import type { UnlockedHsm } from '../unlocked-hsm.ts';
 
 export interface DeviceHooks {
@@ -23,9 +23,9 @@ export interface DeviceHooks {
 type Messages = typeof toBroker;
 interface Connection {
   readonly pin: string;
-  readonly link: Promise<Link<Messages>>;
+  readonly link: Promise<HsmLink<Messages>>;
   /** Set once the login has succeeded. */
-  open?: Link<Messages>;
+  open?: HsmLink<Messages>;
 }
 
 /** Shorter than the deadline of key stores, so that they get the reason instead of trying every HSM. */
@@ -176,8 +176,8 @@ export class Device {
     return connection;
   }
 
-  async #connect(pin: string, isEntered: boolean): Promise<Link<Messages>> {
-    const link = new Link(await this.#hooks.connect(), toBroker, {
+  async #connect(pin: string, isEntered: boolean): Promise<HsmLink<Messages>> {
+    const link = new HsmLink(await this.#hooks.connect(), toBroker, {
       pauseWhenBlocked: false,
       deadlineMs: CALL_MS,
     });

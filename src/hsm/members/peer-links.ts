@@ -4,11 +4,12 @@
 import type { KeyObject, X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { connect, TLSSocket } from 'node:tls';
+import { routesOf } from '../../wire/link.ts';
 import { errorOrigin, type Log } from '../../wire/process-log.ts';
 import type { Change } from '../files/vault.ts';
 import { peerChain, spkiOf } from '../protocol/chain.ts';
 import { HsmError } from '../protocol/errors.ts';
-import { Link, routesOf } from '../protocol/link.ts';
+import { HsmLink } from '../protocol/link.ts';
 import {
   CHANGE_OVERHEAD,
   CHANGES_MAX,
@@ -55,7 +56,7 @@ export interface PeerLinkHandlers {
   lost(hsmId: string): void;
 }
 
-type PeerLink = Link<typeof peerMessages>;
+type PeerLink = HsmLink<typeof peerMessages>;
 interface Peer extends Sender {
   readonly link: PeerLink;
   /** New changes are sent as soon as they are made. */
@@ -186,7 +187,7 @@ export class PeerLinks {
         return {};
       },
     });
-    const link: PeerLink = new Link(socket, peerMessages, {
+    const link: PeerLink = new HsmLink(socket, peerMessages, {
       routes,
       pauseWhenBlocked: true,
       deadlineMs: DEADLINE_MS,

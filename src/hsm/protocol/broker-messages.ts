@@ -3,7 +3,7 @@
  * are named by their labels in the token. Every failure of the device is the error `device`.
  */
 import { bytes, flag, list, struct, text, u32 } from '../../wire/codec.ts';
-import { define, empty } from './link.ts';
+import { define, empty } from '../../wire/link.ts';
 
 const key = { label: text } as const;
 

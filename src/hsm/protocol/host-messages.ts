@@ -3,7 +3,7 @@
  * a key in clear; the key of a backup is wrapped like the storage key.
  */
 import { bytes, flag, list, optional, struct, text, u8, u32, u64 } from '../../wire/codec.ts';
-import { define, empty } from './link.ts';
+import { define, empty } from '../../wire/link.ts';
 
 /** A position in the log: the number of records, and the tag of the last one. */
 const position = { records: u64, tag: bytes } as const;

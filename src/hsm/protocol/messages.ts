@@ -6,8 +6,8 @@
  * Times are milliseconds since 1970, handles are 16 hexadecimal digits, and hashes are SHA-256.
  */
 import { bytes, type FieldType, flag, list, struct, text, u8, u32, u64 } from '../../wire/codec.ts';
+import { define as defineMessage, empty, type Form } from '../../wire/link.ts';
 import { template } from './attributes.ts';
-import { define as defineMessage, empty, type Form } from './link.ts';
 import { mechanism } from './mechanisms.ts';
 import { keyInfo, memberInfo, userInfo } from './values.ts';
 

@@ -4,7 +4,7 @@
  * requests.
  */
 import { bytes, flag, list, struct, text, u8, u32, u64 } from '../../wire/codec.ts';
-import { define, empty } from './link.ts';
+import { define, empty } from '../../wire/link.ts';
 
 /** The ALPN name of this protocol within TLS (RFC 7301). */
 export const PEER_ALPN = 'lockholm-hsm-peer/1';

@@ -1,7 +1,6 @@
 /** Lists and accepts the rows that contradict the journal: docs/operate/refused-rows.md. */
 import { hash } from 'node:crypto';
 import { ServiceError } from '../../core/errors.ts';
-import { copyEventTo } from '../../operator/custodians/gate.ts';
 import type { PipelineCall } from '../../platform/api/call.ts';
 import {
   type FreshRows,
@@ -19,6 +18,7 @@ import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { joinChanges, settingTable } from '../../platform/database/table.ts';
 import { schedule } from '../../platform/jobs/job-record.ts';
+import { copyEventTo } from '../../platform/service/custodians/copy-event.ts';
 import { recipientTable } from '../../platform/service/custodians/recipients.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import {

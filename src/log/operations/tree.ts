@@ -1,12 +1,12 @@
 /** The operator's calls for the tree and its checkpoints. */
 import { ServiceError } from '../../core/errors.ts';
 import { TlogError } from '../../core/tlog/merkle.ts';
-import { copyEventTo } from '../../operator/custodians/gate.ts';
 import type { PublishedCheckpoint } from '../../platform/audit/log-tree.ts';
 import { tileId, tileTable, treeTable } from '../../platform/audit/tree-rows.ts';
 import { StoreError } from '../../platform/database/contract.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../platform/database/table.ts';
+import { copyEventTo } from '../../platform/service/custodians/copy-event.ts';
 import { getRules } from '../../platform/service/custodians/rules.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import {

@@ -15,7 +15,7 @@ import {
 import { repeat } from '../../platform/audit/postgres/leader-work.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
 import { StoreError } from '../../platform/database/contract.ts';
-import type { LeaderWork } from '../../platform/jobs/leader.ts';
+import type { LeaderWork } from '../../platform/database/leader.ts';
 import { getRules, type Rules } from '../../platform/service/custodians/rules.ts';
 import { encodeServerEvent } from '../../platform/service/server-event.ts';
 import { storeProof } from './anchor.ts';

@@ -1,27 +1,11 @@
 /** Asks witnesses to cosign a checkpoint: c2sp.org/tlog-witness. Every reply is hostile. */
 import { messageOf } from '../../core/errors.ts';
-import { TlogError } from '../../core/tlog/merkle.ts';
 import { type Cosignature, findCosignature, parseNote, parseVerifierKey } from '../../core/tlog/note.ts';
 import type { TileTree } from '../../core/tlog/tiles.ts';
 import type { Witness } from '../../platform/audit/log-tree.ts';
 
-const MAX_WITNESSES = 8;
 const REPLY_MAX = 16 * 1024;
 const TRIES = 3;
-
-/** Throws TlogError unless the witnesses are well-formed, and each has a key of its own. */
-export function checkWitnesses(witnesses: readonly Witness[]): void {
-  const malformed = (problem: string) => new TlogError('malformed', problem);
-  if (witnesses.length > MAX_WITNESSES) throw malformed(`there may be at most ${MAX_WITNESSES} witnesses`);
-  const keys = new Set(
-    witnesses.map(({ key }) => parseVerifierKey('witness', key).publicKey.toString('hex')),
-  );
-  if (keys.size < witnesses.length) throw malformed('two witnesses have the same key');
-  if (
-    !witnesses.every(({ url }) => /^https?:\/\/[!-~]+$/.test(url) && !/[?#@]/.test(url) && URL.canParse(url))
-  )
-    throw malformed('the URL of a witness must be http or https, without a password or a query');
-}
 
 /** A witness did not cosign. The message never repeats its reply. */
 export class WitnessError extends Error {

@@ -9,7 +9,6 @@ import { assertDefined } from '../../core/ids.ts';
 import type { JsonObject } from '../../core/json.ts';
 import { ensureIdentity } from '../../log/identity.ts';
 import type { ServerTree } from '../../log/tree/tree.ts';
-import { listAccounts } from '../../platform/auth/accounts.ts';
 import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../platform/database/table.ts';
 import {
@@ -18,6 +17,7 @@ import {
   REQUEST_DAYS,
   type Statement,
 } from '../../platform/service/custodians/actions.ts';
+import { copyEventTo } from '../../platform/service/custodians/copy-event.ts';
 import {
   quorumInWords,
   RULES_ROW,
@@ -40,7 +40,7 @@ export interface GateParts {
   readonly sealedRules: () => number;
 }
 
-interface EnforcingParts extends GateParts {
+export interface EnforcingParts extends GateParts {
   readonly tree: Pick<ServerTree, 'beforeAction'>;
 }
 
@@ -237,13 +237,4 @@ function requireSmall(evidence: object): void {
     throw validationError(
       `A request and its signatures may have at most ${MAX_EVIDENCE_BYTES} bytes. Split it.`,
     );
-}
-
-/** Gives the accounts a copy of the call's event, if the call succeeds. */
-export async function copyEventTo(
-  accounts: ApprovedAction['accounts'],
-  { record }: OperatorCall,
-  rows: Rows,
-): Promise<void> {
-  record.owners = accounts === 'all' ? (await listAccounts(rows)).map(({ id }) => id) : [...accounts];
 }

@@ -3,7 +3,7 @@
 import Type from 'typebox';
 import { messageOf, validationError } from '../../core/errors.ts';
 import { parseSshKey } from '../../core/ssh-signature.ts';
-import { checkWitnesses } from '../../log/tree/witnesses.ts';
+import { checkWitnesses } from '../../platform/audit/log-tree.ts';
 import {
   approvingRoles,
   coveredActions,

@@ -9,7 +9,7 @@ import type { FrontRows } from '../../platform/database/rows-contract.ts';
 import { rulesTable } from '../../platform/service/custodians/rules.ts';
 import { type EventParts, encodeServerEvent } from '../../platform/service/server-event.ts';
 import type { Domain } from '../../seal/domain-keys/domain.ts';
-import type { StartContext } from '../../server/front/store-and-journal.ts';
+import type { StartContext } from '../../settings/start-context.ts';
 import { settingRows } from '../../settings/table.ts';
 import { loadRules } from './gate.ts';
 import type { CustodianParts } from './parts.ts';

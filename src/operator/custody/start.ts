@@ -12,60 +12,55 @@ import { HsmError } from '../../hsm/protocol/errors.ts';
 import { modes } from '../../hsm/protocol/values.ts';
 import { newLogWarnings } from '../../log/identity.ts';
 import { rowWarnings } from '../../log/operations/refused-rows.ts';
+import type { ServerTree } from '../../log/tree/tree.ts';
+import type { FreshRows } from '../../platform/audit/fresh-rows/fresh-rows.ts';
+import type { Audit, DeclarationList } from '../../platform/audit/open-audit.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { dueTimeOf, jobTable, kindPrefix } from '../../platform/jobs/job-record.ts';
-import type { OperatorOperation } from '../../platform/service/operator/operation.ts';
-import type { Services } from '../../server/front/services.ts';
-import type { StoreAndJournal } from '../../server/front/store-and-journal.ts';
-import type { Unsealed } from '../../server/front/unseal.ts';
+import type { ServiceHost } from '../../platform/service/host.ts';
+import type { Domain } from '../../seal/domain-keys/domain.ts';
 import type { CloudHsm, ClusterRecord } from '../../services/cloudhsm/index.ts';
-import { recordExports } from '../../services/cloudhsm/index.ts';
+import { cloudHsmService, recordExports } from '../../services/cloudhsm/index.ts';
 import { volumeMachines } from '../../services/ec2/index.ts';
 import { DESTROY, ERASE, EXPIRE } from '../../services/kms/index.ts';
-import type { Settings } from '../../settings/settings.ts';
+import { lockholmService } from '../../services/lockholm/index.ts';
+import { s3Service } from '../../services/s3/index.ts';
+import type { StartContext } from '../../settings/start-context.ts';
 import type { ServerFacts } from '../parts.ts';
-import { listAccess } from './list-access.ts';
 import { copiedHsmBackups, knownBackups, machineOf } from './machine.ts';
-import { custodyOperations } from './operations.ts';
 
-export interface CustodyParts {
-  readonly settings: Settings;
-  readonly storage: StoreAndJournal;
-  readonly unsealed: Unsealed;
-  readonly services: Services;
-  /** Whether the bucket key is unwrapped in memory. `wrapped` is its wrapped form in base64. */
-  readonly isBucketKeyOpen: (wrapped: string) => boolean;
+interface CustodyStart extends Pick<StartContext, 'settings' | 'clock'> {
+  readonly rows: Rows;
+  readonly domain: Domain;
+  readonly audit: Audit;
+  readonly freshRows: FreshRows;
+  readonly declarations: DeclarationList;
+  readonly tree: ServerTree;
+  readonly host: ServiceHost;
+  readonly isNode: boolean;
 }
 
-/** Connects the report with the service `lockholm`, and returns the same operations for the operator. */
-export function bindCustody(parts: CustodyParts, server: ServerFacts): readonly OperatorOperation[] {
-  const sources = sourcesOf(parts, server);
-  parts.services.questions.connect(async (account) =>
-    tenantApi(await tenantSources(sources, account), account),
-  );
+export type ServerCustody = Awaited<ReturnType<typeof startCustody>>;
+
+/** Connects the report with the service `lockholm`, and returns it for the operator. */
+export async function startCustody(front: CustodyStart, server: ServerFacts) {
+  const sources = await sourcesOf(front, server);
+  const { questions } = await front.host.use(lockholmService);
+  questions.connect(async (account) => tenantApi(await tenantSources(sources, account), account));
   const reporter = new Reporter(sources.all);
-  return [...custodyOperations(custodyApi(reporter, sources.all.tree)), listAccess(reporter)];
+  return { reporter, api: custodyApi(reporter, sources.all.tree) };
 }
 
-function sourcesOf(
-  { settings, storage, unsealed, services, isBucketKeyOpen }: CustodyParts,
-  server: ServerFacts,
-): ServerSources {
+async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<ServerSources> {
+  const { settings, clock, rows, domain, audit, host, isNode } = front;
   const { listen, data } = settings;
-  const { audit, events } = storage;
-  const { rows, domain } = unsealed;
-  const { cloudHsm } = services;
-  const { clock } = events;
+  const cloudHsm = await host.use(cloudHsmService);
+  const { s3 } = await host.use(s3Service);
   const now = () => clock.now();
   const machine = async () => ({
     volumeMachines: await volumeMachines(rows),
-    ...(await withNodes(
-      await machineOf(server, listen.host),
-      rows,
-      domain.inForce.sealGeneration,
-      services.joined !== undefined,
-    )),
+    ...(await withNodes(await machineOf(server, listen.host), rows, domain.inForce.sealGeneration, isNode)),
   });
   const clusters: ServerSources['clusters'] = {
     rows,
@@ -90,21 +85,22 @@ function sourcesOf(
       return server.facts();
     },
     declarations: () => declarationsIn(rows),
-    declarationsEntries: () => unsealed.declarations.all(),
+    declarationsEntries: () => front.declarations.all(),
     backups: () => knownBackups(rows, data),
     domainKeys: async () => (await domain.settled()).keys.map(({ id }) => id),
     sessionKeysSince: () => domain.inForce.sessionKeys.at(-1)?.created ?? 0,
     isDevFolder: () => domain.inForce.isDev,
-    warnings: async () => [...(await rowWarnings(storage.freshRows, rows)), ...(await newLogWarnings(rows))],
+    warnings: async () => [...(await rowWarnings(front.freshRows, rows)), ...(await newLogWarnings(rows))],
     erasurePending: () => erasurePending(rows, clock.now()),
-    isBucketKeyOpen,
+    // The caches of other nodes are not known.
+    isBucketKeyOpen: isNode ? () => true : s3.keys.isOpen,
     keyOutputs: audit.keyOutputs,
     receipts: audit.receipts,
     permissionsChangedAt: audit.permissionsChangedAt,
     checksNoSignatures: () => settings.dev,
     hsm: new Clusters(clusters),
     journal: audit.journal,
-    tree: services.tree,
+    tree: front.tree,
   };
   return { all, clusters, pace: new Pacer().wait };
 }
@@ -125,7 +121,7 @@ const recordedExports = (cluster: ClusterRecord, cloudHsm: CloudHsm): Promise<bo
  * Whether deleted data may still be in the files of the store. Overdue jobs count too, because they may wait while
  * the clock is in doubt.
  */
-export async function erasurePending(rows: Rows, now: number): Promise<boolean> {
+async function erasurePending(rows: Rows, now: number): Promise<boolean> {
   const first = await Promise.all(
     [ERASE, DESTROY, EXPIRE].map((kind) => rows.scan(jobTable, kindPrefix(kind), { limit: 1 })),
   );

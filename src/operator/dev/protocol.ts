@@ -3,7 +3,7 @@ import type { Caller } from '../../core/call.ts';
 import type { Region } from '../../core/ids.ts';
 import { DevProtocol } from '../../platform/api/dev-protocol.ts';
 import { OPERATOR_SERVICE } from '../../platform/auth/authorizer.ts';
-import { OPERATOR_EVENTS } from '../service.ts';
+import { OPERATOR_EVENTS } from '../../platform/service/server-event.ts';
 import { type ResetParts, reset } from './reset.ts';
 
 export interface DevServiceParts extends ResetParts {

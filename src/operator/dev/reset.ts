@@ -12,7 +12,7 @@ import type { RunningService } from '../../platform/service/host.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { structure } from '../../platform/service/operator/shapes.ts';
 import { InitError } from '../init/error.ts';
-import { serverTables } from '../tables.ts';
+import { serverTables } from '../subsystems.ts';
 
 export interface ResetParts {
   readonly rows: Rows;

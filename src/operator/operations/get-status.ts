@@ -3,8 +3,8 @@ import type { Declared } from '../../custody/declarations.ts';
 import { type Engine, EngineError } from '../../engine/protocol/messages.ts';
 import { checkpointShape, describeCheckpoint } from '../../log/operations/tree.ts';
 import { listAccounts } from '../../platform/auth/accounts.ts';
+import type { JobStatus } from '../../platform/database/nodes.ts';
 import { isAlive } from '../../platform/database/nodes.ts';
-import type { JobStatus } from '../../platform/jobs/job-runner.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import {
   count,

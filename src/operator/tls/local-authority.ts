@@ -2,6 +2,7 @@
  * A certificate authority in this data folder (`--tls auto`), for clients that need no public one. Its keys protect
  * connections, and no stored data. The server's own key is created at each start, and only in memory.
  */
+
 import { createPrivateKey, createPublicKey, generateKeyPairSync, hash, type KeyObject } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
 import { isIP } from 'node:net';
@@ -30,7 +31,7 @@ import { distinguishedName, issueCertificate } from '../../core/certificates.ts'
 import { DAY_MS } from '../../core/clock.ts';
 import { readFileIfExists, replaceFileDurably } from '../../platform/files/durable-file.ts';
 import { authorityKeyPath, authorityPath } from './authority-files.ts';
-import type { TlsCertificate } from './tls.ts';
+import type { TlsCertificate } from './validity.ts';
 
 const NAME = 'Lockholm local CA';
 const CA_DAYS = 3650;

@@ -1,4 +1,5 @@
 /** The TLS certificate of the API, and its renewal while the server runs. */
+
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { createSecureContext } from 'node:tls';
@@ -8,13 +9,8 @@ import type { Log } from '../../core/log.ts';
 import { coalesceRuns } from '../../platform/database/coalesce-runs.ts';
 import type { Settings } from '../../settings/settings.ts';
 import { openLocalAuthority } from './local-authority.ts';
+import type { TlsCertificate } from './validity.ts';
 import { Validity } from './validity.ts';
-
-/** PEM. */
-export interface TlsCertificate {
-  readonly cert: string;
-  readonly key: string;
-}
 
 export interface Tls {
   /** The certificate in use. */

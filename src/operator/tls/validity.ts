@@ -2,6 +2,12 @@
 import { X509Certificate } from 'node:crypto';
 import { DAY_MS } from '../../core/clock.ts';
 
+/** PEM. */
+export interface TlsCertificate {
+  readonly cert: string;
+  readonly key: string;
+}
+
 /** `id-kp-serverAuth` and `anyExtendedKeyUsage` (RFC 5280, section 4.2.1.12). */
 const SERVER_USAGES = ['1.3.6.1.5.5.7.3.1', '2.5.29.37.0'];
 const NOTICE_MS = 14 * DAY_MS;

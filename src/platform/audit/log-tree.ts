@@ -1,5 +1,8 @@
 /** The Merkle tree over the journal, as services see it: docs/formats/log-tree.md. Leaf n is entry n. */
+
 import type { Checkpoint, StatementPurpose } from '../../core/tlog/checkpoint.ts';
+import { TlogError } from '../../core/tlog/merkle.ts';
+import { parseVerifierKey } from '../../core/tlog/note.ts';
 import type { TileTree } from '../../core/tlog/tiles.ts';
 
 export interface Witness {
@@ -56,4 +59,20 @@ export interface LogTree {
   open(checkpoint: PublishedCheckpoint): Promise<TileTree>;
   /** Returns the Ed25519 signature of the log's key, for `isStatementSigned`. */
   sign(purpose: StatementPurpose, content: Uint8Array): Promise<Buffer>;
+}
+
+const MAX_WITNESSES = 8;
+
+/** Throws TlogError unless the witnesses are well-formed, and each has a key of its own. */
+export function checkWitnesses(witnesses: readonly Witness[]): void {
+  const malformed = (problem: string) => new TlogError('malformed', problem);
+  if (witnesses.length > MAX_WITNESSES) throw malformed(`there may be at most ${MAX_WITNESSES} witnesses`);
+  const keys = new Set(
+    witnesses.map(({ key }) => parseVerifierKey('witness', key).publicKey.toString('hex')),
+  );
+  if (keys.size < witnesses.length) throw malformed('two witnesses have the same key');
+  if (
+    !witnesses.every(({ url }) => /^https?:\/\/[!-~]+$/.test(url) && !/[?#@]/.test(url) && URL.canParse(url))
+  )
+    throw malformed('the URL of a witness must be http or https, without a password or a query');
 }

@@ -5,7 +5,7 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DataFolderError } from './data-folder.ts';
+import { DataFolderError } from '../files/data-folder.ts';
 import { lockFile } from './sqlite/exclusive-file.ts';
 
 /** `lock` is the supervisor's, `front-lock` the front's. */

@@ -1,5 +1,5 @@
-import { outsideTerm } from '../jobs/leader.ts';
 import type { TableName } from './contract.ts';
+import { outsideTerm } from './leader.ts';
 import type { ChangeFeed, TableChanges } from './rows-contract.ts';
 
 type Listener = Parameters<ChangeFeed['watch']>[1];

@@ -1,6 +1,5 @@
 /** The rows by which the nodes of one database know each other and their leader: docs/formats/nodes.md. */
 
-import type { JobStatus } from '../jobs/job-runner.ts';
 import type { Rows, Stored } from './rows-contract.ts';
 import { scanAll } from './scan-all.ts';
 import { defineTable } from './table.ts';
@@ -65,4 +64,17 @@ export async function liveNodes(rows: Rows): Promise<readonly Stored<NodeRecord>
   const all = await listNodes(rows);
   const newest = all.reduce((time, { value }) => Math.max(time, value.seen), 0);
   return all.filter(({ value }) => isAlive(value, newest));
+}
+
+/** The state of the job runner, which the leader publishes in its row. */
+export interface JobStatus {
+  readonly running: number;
+  /** `held`: destructive jobs are due, and wait because the clock is in doubt. */
+  readonly clock: 'trusted' | 'doubted' | 'held';
+  /** Kinds of jobs that wait. */
+  readonly held: readonly string[];
+  /** Kinds of jobs whose last run in this process failed, if there are any. */
+  readonly failing?: readonly string[];
+  /** An explanation for the operator, if the clock is not trusted. */
+  readonly message?: string;
 }

@@ -1,7 +1,7 @@
 /** Lets nodes take turns at work that several of them would otherwise do twice. */
 import { setTimeout as delay } from 'node:timers/promises';
-import { whileHolding } from '../jobs/leader.ts';
 import { ignoreConflict } from './conflict.ts';
+import { whileHolding } from './leader.ts';
 import { liveNodes } from './nodes.ts';
 import type { FrontRows } from './rows-contract.ts';
 import { settingTable } from './table.ts';

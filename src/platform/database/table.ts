@@ -160,3 +160,10 @@ function collect<T>(parts: readonly RowsChange[], pick: (part: RowsChange) => re
   for (const part of parts) for (const item of pick(part) ?? []) all.push(item);
   return all;
 }
+
+/** All tables of a server, for the code that treats each as its definition says. */
+export interface Tables {
+  readonly allTables: readonly Table<object>[];
+  /** Throws for a table that is not listed, because resets, backups and rotations would miss its rows. */
+  readonly tableNamed: (name: TableName) => Table<object>;
+}

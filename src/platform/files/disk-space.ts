@@ -6,7 +6,7 @@ import { randomUUID } from 'node:crypto';
 import { existsSync, readdirSync, rmdirSync, rmSync, statfsSync } from 'node:fs';
 import { open, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { DataFolderError, hasMarkerFile } from '../database/data-folder.ts';
+import { DataFolderError, hasMarkerFile } from './data-folder.ts';
 
 /** errno(3): no block or inode left, or a quota used up. Store and journal report `full`. */
 const CODES = new Set<unknown>(['ENOSPC', 'EDQUOT', 'full']);

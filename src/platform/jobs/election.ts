@@ -9,6 +9,7 @@ import { coalesceRuns } from '../database/coalesce-runs.ts';
 import { ignoreConflict, retryConflicts } from '../database/conflict.ts';
 import type { Store } from '../database/contract.ts';
 import { hasDeletion } from '../database/feed-listeners.ts';
+import type { Leadership } from '../database/leader.ts';
 import {
   isAlive,
   isReplaced,
@@ -22,7 +23,6 @@ import {
 } from '../database/nodes.ts';
 import type { ChangeFeed, Rows, RowsChange, Stored } from '../database/rows-contract.ts';
 import { joinChanges } from '../database/table.ts';
-import type { Leadership } from './leader.ts';
 
 export interface ElectionParts {
   readonly node: string;

@@ -6,6 +6,7 @@
 import type { Clock } from '../../core/clock.ts';
 import type { Json } from '../../core/json.ts';
 import { errorOrigin, type Log } from '../../wire/process-log.ts';
+import type { JobStatus } from '../database/nodes.ts';
 import type { Rows, Stored } from '../database/rows-contract.ts';
 import { type ClockDoubt, type ClockGuard, explainDoubt } from './clock-guard.ts';
 import { JobLease } from './job-lease.ts';
@@ -50,18 +51,6 @@ export interface JobRunnerOptions {
   readonly pollMs?: number;
   readonly leaseMs?: number;
   readonly concurrency?: number;
-}
-
-export interface JobStatus {
-  readonly running: number;
-  /** `held`: destructive jobs are due, and wait because the clock is in doubt. */
-  readonly clock: 'trusted' | 'doubted' | 'held';
-  /** Kinds of jobs that wait. */
-  readonly held: readonly string[];
-  /** Kinds of jobs whose last run in this process failed, if there are any. */
-  readonly failing?: readonly string[];
-  /** An explanation for the operator, if the clock is not trusted. */
-  readonly message?: string;
 }
 
 const PAGE = 32;

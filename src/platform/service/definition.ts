@@ -13,16 +13,15 @@ import type { Authenticator, FormAuthenticator } from '../auth/authenticator.ts'
 import type { SigV4Policy } from '../auth/sigv4/verifier.ts';
 import type { Stored } from '../database/rows-contract.ts';
 import type { FileRef, Table } from '../database/table.ts';
-import type { JobHandler } from '../jobs/job-runner.ts';
 import type { Effect, Effects } from './effects.ts';
 import type { InitSection } from './init/section.ts';
 import type { OperationRow } from './operation.ts';
-import type { OperatorOperation } from './operator/operation.ts';
 import type { Platform } from './platform.ts';
 import type { ResourceType } from './resource.ts';
+import type { Subsystem } from './subsystem.ts';
 
 /** Operations receive `Deps`. `start` may return more, for the other members. */
-export interface ServiceDefinition<Deps = unknown, Started extends Deps = Deps> {
+export interface ServiceDefinition<Deps = unknown, Started extends Deps = Deps> extends Subsystem<Started> {
   /** As in the credential scope: `kms`. The event source and service principal is `<name>.amazonaws.com`. */
   readonly name: string;
   /** As in policies: `kms`. An operation needs the action `<prefix>:<operation>`. */
@@ -35,8 +34,6 @@ export interface ServiceDefinition<Deps = unknown, Started extends Deps = Deps> 
   readonly signatures: SigV4Policy | 'standard';
   /** `what` is the name of an operation, or "The parameter X". */
   readonly errors: FaultNames & { unsupported(what: string): ServiceError };
-  /** The server refuses to write to a table that is not listed. */
-  readonly tables: readonly Table<object>[];
   readonly resources: readonly ResourceType<object>[];
   /** The other operations of the model fail as unsupported. */
   readonly operations: readonly OperationRow<Deps>[];
@@ -48,10 +45,6 @@ export interface ServiceDefinition<Deps = unknown, Started extends Deps = Deps> 
   readonly content: ServiceContent<Started> | 'none';
   /** Loads the service's sections of init files. Import them dynamically, because their schemas are slow to load. */
   readonly init: (() => Promise<readonly InitSection[]>) | 'none';
-  /** Returns the handlers of durable jobs, by kind (platform/jobs/job-record.ts). */
-  jobs(started: Started): Readonly<Record<string, JobHandler>>;
-  /** Returns the operations that the service adds to the operator's socket. */
-  operatorOperations(started: Started): readonly OperatorOperation[];
 }
 
 export type ProtocolChoice<Started> =

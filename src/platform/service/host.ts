@@ -15,10 +15,9 @@ import { principalOf, type ServiceDefinition } from './definition.ts';
 import { type ServiceEventParts, serviceEvents } from './events.ts';
 import type { OperationRequest } from './operation.ts';
 import type { Platform, SharedPlatform } from './platform.ts';
+import type { RunningSubsystem } from './subsystem.ts';
 
-export interface RunningService {
-  readonly definition: ServiceDefinition;
-  readonly started: unknown;
+export interface RunningService extends RunningSubsystem<ServiceDefinition> {
   readonly service: Service;
 }
 

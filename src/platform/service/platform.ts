@@ -14,10 +14,10 @@ import type { LogTree } from '../audit/log-tree.ts';
 import type { Audit } from '../audit/open-audit.ts';
 import type { Authorizer } from '../auth/authorizer.ts';
 import type { SessionKeys } from '../auth/session.ts';
+import type { LeaderWork } from '../database/leader.ts';
 import type { ChangeFeed, Rows } from '../database/rows-contract.ts';
 import type { FreeSpace } from '../files/disk-space.ts';
 import type { ClockGuard } from '../jobs/clock-guard.ts';
-import type { LeaderWork } from '../jobs/leader.ts';
 import type { DataKeys } from './data-keys.ts';
 import type { EventsOf } from './events.ts';
 import type { OperationRequest } from './operation.ts';
@@ -66,6 +66,8 @@ export interface SharedPlatform {
 export interface Peers {
   /** Resolves when the cache reflects every commit before this call. Each call and each job begins with it. */
   readonly catchUp: () => Promise<unknown>;
+  /** Whether the last such read has failed. */
+  readonly isDatabaseDown: () => boolean;
   /** Identifies the running database. The value survives neither a restart of PostgreSQL nor any kind of copy. */
   readonly site: () => Promise<string>;
   /** Returns what is left of `store-size`, as measured within the last seconds. */

@@ -4,7 +4,6 @@ import type { Caller } from '../../core/call.ts';
 import type { Clock } from '../../core/clock.ts';
 import type { Region } from '../../core/ids.ts';
 import type { JsonObject } from '../../core/json.ts';
-import { OPERATOR_EVENTS } from '../../operator/service.ts';
 import type { EncodedEvent, EventFacts, Journal } from '../audit/contract.ts';
 import { OPERATOR_ACCOUNT } from './operator/operation.ts';
 
@@ -18,6 +17,8 @@ export interface EventParts {
   readonly region: Region;
 }
 
+/** The event source of the operator's calls and of Lockholm's own acts. */
+export const OPERATOR_EVENTS = 'lockholm';
 const ITSELF = 'Lockholm';
 const caller: Caller = Object.freeze({
   type: 'AWSService',

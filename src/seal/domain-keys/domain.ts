@@ -16,6 +16,7 @@ import type { Store } from '../../platform/database/contract.ts';
 import { engineAuthenticator } from '../../platform/database/engine-authenticator.ts';
 import { outboxRow } from '../../platform/database/outbox-row.ts';
 import type { FrontRows, RowAuthenticator, Rows } from '../../platform/database/rows-contract.ts';
+import type { Tables } from '../../platform/database/table.ts';
 import { settingTable } from '../../platform/database/table.ts';
 import { commitWithEvent, type EventParts, encodeServerEvent } from '../../platform/service/server-event.ts';
 import { errorOrigin, type Log } from '../../wire/process-log.ts';
@@ -33,6 +34,7 @@ import { guardTokens } from './token-guard.ts';
 export interface DomainParts extends EventParts {
   /** The store itself, not the guarded one. */
   readonly store: Store;
+  readonly tables: Tables;
   readonly engine: Engine;
   readonly journal: Journal & RecordingJournal;
   readonly log: Log;
@@ -89,7 +91,7 @@ export class Domain {
   constructor(parts: DomainParts) {
     this.#parts = parts;
     this.#authenticator = engineAuthenticator(parts.engine);
-    this.guardedStore = guardTokens(parts.store, this);
+    this.guardedStore = guardTokens(parts.store, this, parts.tables);
   }
 
   /** The current state. Throws before `load` has completed. */

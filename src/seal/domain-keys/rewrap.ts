@@ -10,8 +10,9 @@ import { domainKeyOf } from '../../engine/protocol/token-header.ts';
 import { isConflict } from '../../platform/database/conflict.ts';
 import type { TableName } from '../../platform/database/contract.ts';
 import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
+import type { Table, Tables } from '../../platform/database/table.ts';
 import { joinChanges } from '../../platform/database/table.ts';
-import { bindingOf, type TokenRow, tokenOf, tokenTable, tokenTables } from './token-rows.ts';
+import { bindingOf, type TokenRow, tokenOf, tokenTables } from './token-rows.ts';
 
 export interface RewrapCursor {
   readonly table: TableName;
@@ -22,15 +23,16 @@ export interface RewrapCursor {
   readonly seen: number;
   readonly rewrapped: number;
 }
-export const firstCursor: RewrapCursor = {
-  table: assertDefined(tokenTables[0], 'table'),
+export const firstCursor = (tables: Tables): RewrapCursor => ({
+  table: assertDefined(tokenTables(tables)[0], 'table').name,
   after: '',
   seen: 0,
   rewrapped: 0,
-};
+});
 
 export interface RewrapParts {
   readonly rows: Rows;
+  readonly tables: Tables;
   readonly engine: Engine;
   /** The current domain key. */
   readonly target: number;
@@ -46,16 +48,17 @@ export async function rewrapPage(
   cursor: RewrapCursor,
   parts: RewrapParts,
 ): Promise<RewrapCursor | undefined> {
+  const table = parts.tables.tableNamed(cursor.table).as<TokenRow>();
   let limit = PAGE;
   for (let tries = 1; ; tries++) {
-    const page = await parts.rows.scan(tokenTable(cursor.table), '', {
+    const page = await parts.rows.scan(table, '', {
       limit,
       ...(cursor.after === '' ? {} : { after: cursor.after }),
     });
     const last = page.at(-1);
-    if (last === undefined) return nextTable(cursor);
+    if (last === undefined) return nextTable(cursor, parts.tables);
     try {
-      const rewrapped = await rewrapRows(cursor.table, page, parts);
+      const rewrapped = await rewrapRows(table, page, parts);
       return {
         ...cursor,
         after: last.id,
@@ -70,14 +73,14 @@ export async function rewrapPage(
   }
 }
 
-function nextTable(cursor: RewrapCursor): RewrapCursor | undefined {
+function nextTable(cursor: RewrapCursor, tables: Tables): RewrapCursor | undefined {
   const done = [...(cursor.done ?? []), cursor.table];
-  const table = tokenTables.find((name) => !done.includes(name));
+  const table = tokenTables(tables).find(({ name }) => !done.includes(name))?.name;
   return table === undefined ? undefined : { ...cursor, done, table, after: '' };
 }
 
 async function rewrapRows(
-  table: TableName,
+  table: Table<TokenRow>,
   page: readonly Stored<TokenRow>[],
   { rows, engine, target }: RewrapParts,
 ): Promise<number> {
@@ -86,10 +89,10 @@ async function rewrapRows(
   const tokens = await Promise.all(
     old.map(async (row) => ({ binding: await encodedBinding(table, row, rows), token: tokenOf(row.value) })),
   );
-  const fresh = await rewrapTokens(table, old, engine, tokens);
+  const fresh = await rewrapTokens(table.name, old, engine, tokens);
   const updates = old.map((row, i) => {
-    const token = Buffer.from(fresh[i] ?? missing(table, row.id)).toString('base64');
-    return tokenTable(table).update(row, { ...row.value, token });
+    const token = Buffer.from(fresh[i] ?? missing(table.name, row.id)).toString('base64');
+    return table.update(row, { ...row.value, token });
   });
   await rows.commit(joinChanges(updates));
   return updates.length;
@@ -116,10 +119,14 @@ async function rewrapTokens(
   }
 }
 
-async function encodedBinding(table: TableName, row: Stored<TokenRow>, rows: Rows): Promise<Uint8Array> {
+async function encodedBinding(
+  table: Table<TokenRow>,
+  row: Stored<TokenRow>,
+  rows: Rows,
+): Promise<Uint8Array> {
   const binding = await bindingOf(table, row, rows);
   if (binding === undefined)
-    throw new TokenError(`row ${table} ${row.id} belongs to a key that does not exist`);
+    throw new TokenError(`row ${table.name} ${row.id} belongs to a key that does not exist`);
   return encodeBinding(binding);
 }
 

@@ -8,6 +8,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { Json } from '../../core/json.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
 import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
+import type { Tables } from '../../platform/database/table.ts';
 import { jobTable } from '../../platform/jobs/job-record.ts';
 import {
   type JobContext,
@@ -21,6 +22,7 @@ import { firstCursor, type RewrapCursor, rewrapPage } from './rewrap.ts';
 export interface RotationParts {
   readonly domain: Domain;
   readonly rows: Rows;
+  readonly tables: Tables;
   readonly engine: Engine;
   /** Makes deleted rows unrecoverable from the store. */
   readonly erase: () => Promise<void>;
@@ -85,8 +87,7 @@ class Rotation {
 
   async run(job: JobRequest): Promise<void> {
     let progress = (this.#context.cursor as unknown as Progress | null) ?? (await this.#begin(job));
-    if (progress.target !== this.#parts.domain.inForce.currentKey)
-      progress = await this.#startRewrap(firstCursor);
+    if (progress.target !== this.#parts.domain.inForce.currentKey) progress = await this.#startRewrap();
     if (progress.phase === 're-encrypt') progress = await this.#rewrapAll(progress);
     if (progress.phase === 'settle') progress = await this.#retire(progress);
     await this.#parts.erase();
@@ -96,14 +97,14 @@ class Rotation {
     const { domain } = this.#parts;
     // An interrupted run may have created the new key already.
     if (domain.inForce.currentKey === payload.fromKey) await domain.rotate();
-    return this.#startRewrap(firstCursor);
+    return this.#startRewrap();
   }
 
-  #startRewrap(cursor: RewrapCursor): Promise<Progress> {
+  #startRewrap(): Promise<Progress> {
     return this.#saveProgress({
       phase: 're-encrypt',
       target: this.#parts.domain.inForce.currentKey,
-      ...cursor,
+      ...firstCursor(this.#parts.tables),
     });
   }
 

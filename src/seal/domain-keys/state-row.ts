@@ -1,7 +1,11 @@
 /** The one row of table `domain`: the sealed domain state and its epoch. docs/formats/domain-state.md, "Row". */
+
 import { hash } from 'node:crypto';
 import { canonicalJson } from '../../core/canonical-json.ts';
+import { damaged } from '../../platform/audit/postgres/format.ts';
+import { hasHead } from '../../platform/audit/postgres/head.ts';
 import type { Row, Store } from '../../platform/database/contract.ts';
+import type { PostgresStore } from '../../platform/database/postgres/store.ts';
 
 export const domainRow = { table: 'domain', id: 'state' } as const;
 
@@ -34,4 +38,11 @@ export async function readState(store: Store): Promise<StoredState | undefined> 
 export function decodeState({ version, content }: Pick<Row, 'version' | 'content'>): StoredState {
   const { epoch, blob } = JSON.parse(Buffer.from(content).toString()) as { epoch: number; blob: string };
   return { epoch, blob: Buffer.from(blob, 'base64'), version };
+}
+
+/** Rejects with JournalError if the database has a journal but no domain state. */
+export async function requireStateOfJournal(postgres: PostgresStore): Promise<void> {
+  // A new domain state would hide that the keys of this journal were lost.
+  if ((await hasHead(postgres.database)) && (await readState(postgres)) === undefined)
+    throw damaged('the domain state that it belongs to is missing');
 }

@@ -8,9 +8,10 @@
 import { domainKeyOf } from '../../engine/protocol/token-header.ts';
 import { isConflict } from '../../platform/database/conflict.ts';
 import { type Row, type Store, type StoreChange, StoreError } from '../../platform/database/contract.ts';
+import type { Tables } from '../../platform/database/table.ts';
 import { withCommit } from '../../platform/database/with-commit.ts';
 import { domainRow } from './state-row.ts';
-import { isTokenTable, type TokenRow, tokenOf } from './token-rows.ts';
+import { type TokenRow, tokenOf } from './token-rows.ts';
 
 export interface CurrentDomain {
   /** The version of the row that has the state. */
@@ -26,20 +27,23 @@ export interface GuardedDomain {
 }
 
 /** Wraps a store so that committing a new token under an old domain key rejects with StoreError `conflict`. */
-export function guardTokens(store: Store, domain: GuardedDomain): Store {
-  return withCommit(store, (change) =>
-    writesToken(change) ? commitTokens(store, domain, change) : store.commit(change),
-  );
+export function guardTokens(store: Store, domain: GuardedDomain, { tableNamed }: Tables): Store {
+  return withCommit(store, (change) => {
+    // This looks at every row, so a write to a table that is not listed is always refused.
+    const tokenRows = (change.put ?? []).filter(({ table }) => tableNamed(table).token !== 'none');
+    return tokenRows.length > 0 ? commitTokens(store, domain, change, tokenRows) : store.commit(change);
+  });
 }
 
-/** Looks at every row, so that a table that no service lists is always refused. */
-const writesToken = ({ put = [] }: StoreChange): boolean =>
-  put.filter(({ table }) => isTokenTable(table)).length > 0;
-
-async function commitTokens(store: Store, domain: GuardedDomain, change: StoreChange) {
+async function commitTokens(
+  store: Store,
+  domain: GuardedDomain,
+  change: StoreChange,
+  tokenRows: readonly Row[],
+) {
   const { version, currentKey } = await domain.settled();
-  for (const row of change.put ?? []) {
-    if (!isTokenTable(row.table) || domainKeyOf(tokenIn(row)) === currentKey) continue;
+  for (const row of tokenRows) {
+    if (domainKeyOf(tokenIn(row)) === currentKey) continue;
     if (!(await isUnchanged(store, row))) throw outdated();
   }
   try {

@@ -1,6 +1,5 @@
 /** The operator's operations on the seal: docs/operate/seals.md. */
 
-import { RESTORE_ROW, restoreTable } from '../../backup/restore/suspension.ts';
 import { isAgeRecipient } from '../../core/age.ts';
 import { validationError } from '../../core/errors.ts';
 import { TaskQueue } from '../../core/task-queue.ts';
@@ -26,18 +25,20 @@ export interface SealParts {
   readonly seal: CallSeal;
   readonly rows: Rows;
   /** Present on a node. `recordHost` shows its seal to the custody reports of all nodes. */
-  readonly node?: { recordHost(): Promise<void> } | undefined;
+  readonly joined?: { recordHost(): Promise<void> } | undefined;
+  /** Whether the server was restored from a backup, and has not been promoted. */
+  isRestoredCopy(): Promise<boolean>;
 }
 
 const MAX_SLOTS = 8;
 const ONLY_WRITTEN =
   'Write the changed seal to the data folder of this node. It takes effect when the nodes are started with it.';
 
-export function sealOperations({ seal, rows, node }: SealParts) {
+export function sealOperations({ seal, rows, joined: node, isRestoredCopy }: SealParts) {
   const changes = new TaskQueue();
   const describe = async (change: SealChange): Promise<Description> => {
     // A drill may share its seal with the real server, and may have older rules.
-    if ((await rows.get(restoreTable, RESTORE_ROW))?.value.promoted === 'no')
+    if (await isRestoredCopy())
       throw validationError('A restored copy does not change its seal. Run lockholm backup promote first.');
     const effects = await effectsOf(change, await seal({ call: 'describe' }));
     return { effects: node === undefined ? effects : [...effects, ONLY_WRITTEN], accounts: 'all' };

@@ -1,6 +1,7 @@
+import { existsSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { encodeDocument } from '../../engine/seal/document.ts';
-import { createSealFile } from '../../engine/seal/file.ts';
-import { requireSealFolder } from '../../server/preflight.ts';
+import { checkSealFolder, createSealFile } from '../../engine/seal/file.ts';
 import type { Settings } from '../../settings/settings.ts';
 import { firstSeal } from './changes.ts';
 
@@ -11,4 +12,11 @@ export async function createSeal(settings: Settings): Promise<void> {
   if (sealCommand === null && sealPkcs11 === null) return createSealFile(path);
   const { seal } = await firstSeal(sealPkcs11 === null ? 'command' : 'pkcs11', settings);
   createSealFile(path, encodeDocument(seal));
+}
+
+/** Throws unless the seal's folder is usable. It is never created, because it may be on an unmounted disk. */
+export function requireSealFolder(seal: string): void {
+  checkSealFolder(dirname(seal));
+  if (!existsSync(dirname(seal)))
+    throw new Error(`The folder ${dirname(seal)} for the seal does not exist: create it, or mount its disk.`);
 }

@@ -7,7 +7,7 @@ import type { Reply } from '../../platform/api/protocol.ts';
 import type { ListenAddress } from '../../settings/settings.ts';
 import { explainListenError, listenOn, localEndpoint } from '../endpoint.ts';
 import { startMetrics } from './metrics.ts';
-import type { Monitoring } from './monitoring.ts';
+import type { MonitoredFront } from './monitoring.ts';
 
 const MAX_CONNECTIONS = 256;
 const TIMEOUT_MS = 10_000;
@@ -19,7 +19,10 @@ const plain = (status: number, text: string): Reply => ({
 });
 
 /** Resolves with the listener's URL. Rejects with ListenError. */
-export async function startAdminListener(address: ListenAddress, monitoring: Monitoring): Promise<string> {
+export async function startAdminListener(
+  address: ListenAddress,
+  monitoring: MonitoredFront,
+): Promise<string> {
   const handler = createHandler(monitoring);
   const listen = async (where: ListenAddress): Promise<number> => {
     const server = createServer({ requestTimeout: TIMEOUT_MS }, handler).setTimeout(TIMEOUT_MS);
@@ -35,7 +38,7 @@ export async function startAdminListener(address: ListenAddress, monitoring: Mon
   return localEndpoint(address.host, port, 'http');
 }
 
-function createHandler(monitoring: Monitoring): RequestListener {
+function createHandler(monitoring: MonitoredFront): RequestListener {
   const { monitor, log } = monitoring;
   const collect = startMetrics(monitoring);
   const answer = async ({ method, url = '' }: IncomingMessage): Promise<Reply> => {

@@ -6,6 +6,7 @@ import type { HsmHosts } from '../../hsm-host/hosts.ts';
 import { saveRowStates, watchRows } from '../../log/check-rows.ts';
 import { recordAcceptedLoss } from '../../log/lost-commits.ts';
 import { ensureFirstAccount } from '../../operator/accounts/first-account.ts';
+import { dropStoredAuthority } from '../../operator/tls/stored-authority.ts';
 import type { HttpListener } from '../../platform/api/http/listener.ts';
 import { lockRotation, recordOpening, rotateSeal } from '../../seal/rotate-at-start.ts';
 import type { CallSeal } from '../../seal/state.ts';
@@ -15,6 +16,7 @@ import type { Addresses } from '../ipc.ts';
 import type { EnginePairs } from './engines.ts';
 import { startListening } from './listeners.ts';
 import { joinNodes } from './node.ts';
+import { waitingFor } from './postgres.ts';
 import { startServices } from './services.ts';
 import { openStoreAndJournal } from './store-and-journal.ts';
 import { unseal } from './unseal.ts';
@@ -66,27 +68,37 @@ export class Front {
     };
     const storage = await openStoreAndJournal(opening);
     void storage.postgres?.failed.then(halt);
-    await lockRotation(opening, storage);
+    const waiting = {
+      ...opening,
+      ...storage,
+      waitingFor: (reason: string) => waitingFor(reason, opening.settings, log),
+    };
+    await lockRotation(waiting);
     const unsealed = await unseal(opening, pairs, storage);
     const state = await seal({ call: 'describe' });
     if (state.Rotating) {
-      const families = await rotateSeal(state, opening, storage, unsealed);
+      const families = await rotateSeal(state, {
+        ...waiting,
+        ...unsealed,
+        dropSealedRows: dropStoredAuthority,
+      });
       await closing.disposeAsync();
       await seal({ call: 'finish-rotation', families });
       return undefined;
     }
-    await recordOpening(state, storage);
+    await recordOpening(state, storage.events);
     if (storage.postgres !== undefined) {
       await ensureFirstAccount(unsealed.rows, storage.events);
       await recordAcceptedLoss(storage.postgres.database, unsealed.rows, storage.events);
     }
-    // The values that custodians approved are known only now.
-    opening.settings = live.current;
-    closing.defer(() => saveRowStates(opening, storage));
-    const joined = await joinNodes(opening, storage, unsealed);
-    const services = await startServices(opening, storage, unsealed, hsmHost, volumeHost, joined);
-    const { addresses, listeners } = await startListening(opening, storage, unsealed, services);
-    watchRows(opening, storage, unsealed.rows);
+    // The settings that custodians approved are known only now.
+    const open = { ...opening, ...storage, ...unsealed, settings: live.current };
+    closing.defer(() => saveRowStates(open));
+    const joined = await joinNodes(open);
+    const { addresses, listeners } = await startListening(
+      await startServices({ ...open, joined }, hsmHost, volumeHost),
+    );
+    watchRows(open);
     return new Front(addresses, listeners, closing.move());
   }
 

@@ -1,21 +1,24 @@
 /** The Prometheus metrics (docs/operate/monitoring.md). Label values MUST come from fixed sets, never from a tenant's input. */
 
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
+import { backupProblems } from '../../backup/problems.ts';
 import { oldestVolumeCapture } from '../../backup/volumes/captures.ts';
-import { lockholmVersion } from '../../cli/version.ts';
 import { lanes } from '../../engine/protocol/ipc.ts';
 import { hsmStates } from '../../hsm/protocol/values.ts';
-import type { Inspection } from '../../operator/monitoring/monitor.ts';
-import { problemKinds } from '../../operator/monitoring/problems.ts';
+import { logProblems } from '../../log/problems.ts';
 import type { CallObserver } from '../../platform/api/pipeline.ts';
 import { hasCosigned } from '../../platform/audit/log-tree.ts';
 import { OPERATOR_SERVICE } from '../../platform/auth/authorizer.ts';
 import { isAlive } from '../../platform/database/nodes.ts';
-import { deviceStates } from '../../services/cloudhsm/index.ts';
-import { type Monitoring, measureDisks, type StoredState } from './monitoring.ts';
+import { lockholmVersion } from '../../platform/files/version.ts';
+import { sealProblems } from '../../seal/problems.ts';
+import { cloudHsmProblems, deviceStates } from '../../services/cloudhsm/index.ts';
+import { ec2Problems } from '../../services/ec2/index.ts';
+import { kmsProblems, kmsService } from '../../services/kms/index.ts';
+import type { MonitoredFront } from './monitoring.ts';
 
 type Samples = readonly (readonly [label: string, value: number])[];
-type Source = Monitoring & Inspection<StoredState>;
+type Source = MonitoredFront & Awaited<ReturnType<typeof inspect>>;
 
 /** A metric that is read at each scrape. If its name ends in `_total`, it is a counter. */
 interface Row {
@@ -40,50 +43,50 @@ const STORE_STATES = ['CONNECTED', 'CONNECTING', 'FAILED', 'DISCONNECTED', 'DISC
 const BUCKETS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1, 5, 30];
 
 const rows: Readonly<Record<string, Row>> = {
-  problem: by('kind', '1 while the server has this problem.', ({ problems }) =>
-    problemKinds.map((each) => [each, Number(problems.some(({ kind }) => kind === each))]),
+  problem: by('kind', '1 while the server has this problem.', ({ monitor, problems }) =>
+    monitor.kinds.map(({ kind: each }) => [each, Number(problems.some(({ kind }) => kind === each))]),
   ),
-  leader: single('1 while this node does the background work.', ({ storage }) =>
-    Number(storage.leader.isLeading),
-  ),
-  nodes: single('Nodes with a recent heartbeat, as this one last saw them.', ({ services }) => {
-    const roster = services.joined?.election.roster;
+  leader: single('1 while this node does the background work.', ({ leader }) => Number(leader.isLeading)),
+  nodes: single('Nodes with a recent heartbeat, as this one last saw them.', ({ joined }) => {
+    const roster = joined?.election.roster;
     return roster?.nodes.filter(({ value }) => isAlive(value, roster.time)).length ?? 1;
   }),
   authentication_failures_total: single(
     'Requests with a refused signature or credential.',
     ({ failures }) => failures.total,
   ),
-  refused_requests_total: by('code', 'Requests that failed before they became calls.', ({ services }) =>
-    services.pipeline.refused.entries(),
+  refused_requests_total: by('code', 'Requests that failed before they became calls.', ({ pipeline }) =>
+    pipeline.refused.entries(),
   ),
-  engine_pending_calls: by('lane', 'Calls that wait for an engine or run in it.', ({ unsealed }) =>
-    lanes.map((lane) => [lane, unsealed.pendingCalls(lane)]),
+  engine_pending_calls: by('lane', 'Calls that wait for an engine or run in it.', ({ pendingCalls }) =>
+    lanes.map((lane) => [lane, pendingCalls(lane)]),
   ),
-  engine_restarts_total: by('lane', 'Restarts of an engine.', ({ unsealed }) =>
-    unsealed.watch.states().map(({ lane, restarts }) => [lane, restarts]),
+  engine_restarts_total: by('lane', 'Restarts of an engine.', ({ watch }) =>
+    watch.states().map(({ lane, restarts }) => [lane, restarts]),
   ),
-  disk_free_bytes: by('folder', 'Free space on the disk under a folder.', (server) =>
-    measureDisks(server).map(({ id, bytes }) => [id, bytes]),
+  disk_free_bytes: by('folder', 'Free space on the disk under a folder.', ({ measureDisks }) =>
+    measureDisks().map(({ id, bytes }) => [id, bytes]),
   ),
-  disk_size_bytes: by('folder', 'Size of the disk under a folder.', (server) =>
-    measureDisks(server).map(({ id, total }) => [id, total]),
+  disk_size_bytes: by('folder', 'Size of the disk under a folder.', ({ measureDisks }) =>
+    measureDisks().map(({ id, total }) => [id, total]),
   ),
   backup_age_seconds: single('Age of the newest backup; infinite if none is known.', ({ state, clock }) =>
-    state?.backedUp ? Math.max(0, clock.now() - state.backedUp) / 1000 : Number.POSITIVE_INFINITY,
+    state.backup?.backedUp
+      ? Math.max(0, clock.now() - state.backup.backedUp) / 1000
+      : Number.POSITIVE_INFINITY,
   ),
   checkpoint_size: single(
     'Entries that the newest checkpoint covers.',
-    ({ state }) => state?.tree.checkpoint?.size ?? 0,
+    ({ state }) => state.log?.tree.checkpoint?.size ?? 0,
   ),
   checkpoint_timestamp_seconds: single(
     'When the newest checkpoint was signed. An idle server signs none.',
-    ({ state }) => (state?.tree.checkpoint?.time ?? 0) / 1000,
+    ({ state }) => (state.log?.tree.checkpoint?.time ?? 0) / 1000,
   ),
   checkpoint_cosignatures: single(
     'Witnesses that have cosigned the newest checkpoint; 0 while checkpoints fail, and until they are asked after a start.',
     ({ state }) =>
-      state?.tree.doubt ? 0 : (state?.tree.checkpoint?.witnesses.filter(hasCosigned).length ?? 0),
+      state.log?.tree.doubt ? 0 : (state.log?.tree.checkpoint?.witnesses.filter(hasCosigned).length ?? 0),
   ),
   certificate_expiry_timestamp_seconds: by(
     'use',
@@ -92,20 +95,20 @@ const rows: Readonly<Record<string, Row>> = {
       Object.entries({
         api: (tls?.validity.expires ?? Number.POSITIVE_INFINITY) / 1000,
         xks: (xksTls?.validity.expires ?? Number.POSITIVE_INFINITY) / 1000,
-        hsm: Math.min(...(state?.clusters ?? []).map(({ expires }) => expires)) / 1000,
+        hsm: Math.min(...(state.hsm?.clusters ?? []).map(({ expires }) => expires)) / 1000,
       }).filter(([, expires]) => Number.isFinite(expires)),
   ),
   hsms: by('state', 'HSMs of all accounts.', ({ state }) =>
-    countStates([...hsmStates, 'unknown'], state?.hsms),
+    countStates([...hsmStates, 'unknown'], state.hsm?.hsms),
   ),
   hsm_devices: by('state', 'HSM clusters with a device, by the state of the device.', ({ state }) =>
-    countStates(deviceStates, state?.devices),
+    countStates(deviceStates, state.hsm?.devices),
   ),
   key_stores: by('state', 'Custom key stores of all accounts.', ({ state }) =>
-    countStates(STORE_STATES, state?.keyStores),
+    countStates(STORE_STATES, state.keyStores),
   ),
-  xks_client_calls_total: by('outcome', 'Calls to the proxies of external key stores.', ({ services }) => [
-    ...services.kms.proxies.outcomes.counts,
+  xks_client_calls_total: by('outcome', 'Calls to the proxies of external key stores.', ({ kms }) => [
+    ...kms.proxies.outcomes.counts,
   ]),
   volume_size_bytes: by(
     'kind',
@@ -113,33 +116,33 @@ const rows: Readonly<Record<string, Row>> = {
     ({ state }) =>
       ['volume', 'snapshot'].map((each) => [
         each,
-        (state?.volumes ?? []).reduce((sum, { kind, size }) => sum + (kind === each ? size : 0), 0),
+        (state.backup?.volumes ?? []).reduce((sum, { kind, size }) => sum + (kind === each ? size : 0), 0),
       ]),
   ),
   volume_attachments: single(
     'Volumes that are being served.',
-    ({ state }) => state?.volumeHost?.attachments?.length ?? 0,
+    ({ state }) => state.volumeHost?.attachments?.length ?? 0,
   ),
   volume_io_bytes_total: by('direction', 'Bytes that NBD clients have read and written.', ({ state }) =>
-    known({ read: state?.volumeHost?.bytesRead, write: state?.volumeHost?.bytesWritten }),
+    known({ read: state.volumeHost?.bytesRead, write: state.volumeHost?.bytesWritten }),
   ),
   volume_errors_total: by(
     'kind',
     'NBD requests that failed, and connections that were refused.',
     ({ state }) =>
       known({
-        request: state?.volumeHost?.failedRequests,
-        connection: state?.volumeHost?.refusedConnections,
+        request: state.volumeHost?.failedRequests,
+        connection: state.volumeHost?.refusedConnections,
       }),
   ),
   volume_backup_age_seconds: single(
     'Age of the oldest content that a restore would give to a volume.',
-    ({ state, clock }) => Math.max(0, clock.now() - oldestVolumeCapture(state?.volumes ?? [])) / 1000,
+    ({ state, clock }) => Math.max(0, clock.now() - oldestVolumeCapture(state.backup?.volumes ?? [])) / 1000,
   ),
   seal_slots: by('kind', 'Slots that open the seal.', ({ state }) =>
     countStates(
       ['file', 'command', 'pkcs11', 'quorum'],
-      state?.seal.Slots.map(({ Kind }) => ({ state: Kind })),
+      state.seal?.Slots.map(({ Kind }) => ({ state: Kind })),
     ),
   ),
   start_time_seconds: single('When the front started.', ({ started }) => started / 1000),
@@ -147,9 +150,9 @@ const rows: Readonly<Record<string, Row>> = {
 };
 
 /** Starts measuring calls. Returns a function that collects all metrics for one scrape. */
-export function startMetrics(server: Monitoring): () => Promise<Registry> {
+export function startMetrics(server: MonitoredFront): () => Promise<Registry> {
   const lasting = new Registry();
-  server.services.pipeline.onAnswered = observeCalls(lasting);
+  server.pipeline.onAnswered = observeCalls(lasting);
   new Gauge({
     name: 'lockholm_build_info',
     help: 'The release.',
@@ -157,7 +160,7 @@ export function startMetrics(server: Monitoring): () => Promise<Registry> {
     registers: [lasting],
   }).set({ version: lockholmVersion() }, 1);
   return async () => {
-    const source = { ...server, ...(await server.monitor.inspect()) };
+    const source = { ...server, ...(await inspect(server)) };
     const registry = Registry.merge([lasting]);
     for (const [name, { help, label, read }] of Object.entries(rows)) {
       const options = {
@@ -174,6 +177,22 @@ export function startMetrics(server: Monitoring): () => Promise<Registry> {
       }
     }
     return registry;
+  };
+}
+
+/** Most metrics come from the state that the monitor reads for its detectors. */
+async function inspect({ monitor, host }: MonitoredFront) {
+  return {
+    problems: await monitor.inspect(),
+    kms: await host.use(kmsService),
+    state: {
+      seal: monitor.stateOf(sealProblems),
+      log: monitor.stateOf(logProblems),
+      backup: monitor.stateOf(backupProblems),
+      keyStores: monitor.stateOf(kmsProblems),
+      hsm: monitor.stateOf(cloudHsmProblems),
+      volumeHost: monitor.stateOf(ec2Problems),
+    },
   };
 }
 

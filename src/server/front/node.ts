@@ -1,21 +1,18 @@
 /** Makes a front one node of several: docs/decisions/several-nodes.md. */
 
 import { hostname } from 'node:os';
-import { lockholmVersion } from '../../cli/version.ts';
 import { isLoopback } from '../../core/loopback.ts';
 import { recordNodeHost } from '../../custody/node-hosts.ts';
 import { machineOf } from '../../operator/custody/machine.ts';
 import type { NodeFacts } from '../../platform/database/nodes.ts';
+import { lockholmVersion } from '../../platform/files/version.ts';
 import { Election } from '../../platform/jobs/election.ts';
-import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
-import type { Unsealed } from './unseal.ts';
+import type { OpenFront } from './unseal.ts';
 
 /** Announces this node, and lets it lead until the front stops. Resolves with undefined for a server on SQLite. */
-export async function joinNodes(
-  { settings, seal, clock, log, closing }: StartContext,
-  { postgres, store, node: name, leader: leadership }: StoreAndJournal,
-  { rows, domain }: Unsealed,
-) {
+export async function joinNodes(front: OpenFront) {
+  const { settings, seal, clock, log, closing, postgres, store, rows, domain } = front;
+  const { node: name, leader: leadership } = front;
   if (postgres === undefined) return undefined;
   const { data, listen, tlsCert } = settings;
   const recordHost = async (): Promise<void> => {
@@ -29,7 +26,7 @@ export async function joinNodes(
     folder: data,
     isPlainHttp: tlsCert === null && !isLoopback(listen.host),
   };
-  /** The services replace `work`, which has members while this node runs the jobs. */
+  /** `LeaderJobs` replaces `work`, which has members while this node runs the jobs. */
   const report = { work: (): Pick<NodeFacts, 'jobs' | 'orders'> => ({}) };
   const election = new Election({
     node: name,
@@ -47,3 +44,6 @@ export async function joinNodes(
 }
 
 export type JoinedNode = NonNullable<Awaited<ReturnType<typeof joinNodes>>>;
+
+/** `joined` is undefined for a server on SQLite. */
+export type JoinedFront = OpenFront & { readonly joined: JoinedNode | undefined };

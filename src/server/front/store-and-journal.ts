@@ -1,45 +1,39 @@
-/** The first step of starting the front, which needs no engine. */
+/**
+ * The first step of starting the front, which needs no engine.
+ *
+ * On its way from `Rows` to the database, a commit passes these wrappers of the store, in this order:
+ * 1. `guardTokens`, which the next step adds, refuses a token under a replaced domain key.
+ * 2. `FreshRows` adds the new states of deciding rows to the commit's event.
+ * 3. `fenceCommits`, on a node, makes background work require the leader's term.
+ * 4. `fenceSeal`, on a node, requires that the node's seal has not been rotated.
+ * 5. `CommitTracker`, or `NodeCommits` on a node, notes what the backup repository does not have yet.
+ * 6. `journalCommits`, on a node, writes the event to the shared journal in the same transaction.
+ */
 
 import { randomUUID } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
 import { NodeCommits } from '../../backup/nodes/node-commits.ts';
 import { CommitTracker } from '../../backup/write/commit-tracker.ts';
 import { refuseEarlierRows } from '../../convert/earlier-rows.ts';
-import type { Clock } from '../../core/clock.ts';
 import { assertDefined, HOME_REGION } from '../../core/ids.ts';
-import type { Log } from '../../core/log.ts';
-import { allTables } from '../../operator/tables.ts';
+import { connectSharedJournal } from '../../log/shared-journal.ts';
+import { allTables, tables } from '../../operator/subsystems.ts';
 import { createEncoder } from '../../platform/audit/event.ts';
 import { FreshRows } from '../../platform/audit/fresh-rows/fresh-rows.ts';
 import { type Audit, openAudit } from '../../platform/audit/open-audit.ts';
 import { openSharedAudit } from '../../platform/audit/postgres/open-audit.ts';
-import { DataFolderError } from '../../platform/database/data-folder.ts';
 import { lockDataFolder } from '../../platform/database/data-lock.ts';
+import { fenceCommits, Leadership } from '../../platform/database/leader.ts';
 import { liveNodes } from '../../platform/database/nodes.ts';
 import { openSqliteStore } from '../../platform/database/sqlite/store.ts';
 import { journalPath, nodePath, storePath } from '../../platform/files/data-files.ts';
+import { DataFolderError } from '../../platform/files/data-folder.ts';
 import { readFileIfExists, replaceFileDurably } from '../../platform/files/durable-file.ts';
-import { fenceCommits, Leadership } from '../../platform/jobs/leader.ts';
 import { OPERATOR_ACCOUNT } from '../../platform/service/operator/operation.ts';
+import { requireStateOfJournal } from '../../seal/domain-keys/state-row.ts';
 import { endedSeal, fenceSeal } from '../../seal/fence.ts';
-import type { CallSeal } from '../../seal/state.ts';
-import type { LiveSettings } from '../../settings/live.ts';
-import type { Settings } from '../../settings/settings.ts';
+import type { StartContext } from '../../settings/start-context.ts';
 import { connectToPostgres, waitForRestore } from './postgres.ts';
-import { connectSharedJournal } from './shared-journal.ts';
-
-/** The values that every step of a start may use. */
-export interface StartContext {
-  /** The settings at the start of the front. */
-  readonly settings: Settings;
-  /** For settings that can be reloaded. */
-  readonly live: LiveSettings;
-  readonly log: Log;
-  readonly clock: Clock;
-  readonly seal: CallSeal;
-  /** Closes everything that was opened, in reverse order, if a later step fails or the front stops. */
-  readonly closing: AsyncDisposableStack;
-}
 
 /** How long to wait for the lock, which a killed front may hold for a moment longer. */
 const LOCK_WAIT_MS = 5_000;
@@ -61,12 +55,13 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
   // The generation of the seal is known only once the domain state is loaded.
   const sealFence: { generation?: number } = {};
   const fence = () => endedSeal(sealFence.generation);
+  if (postgres !== undefined) await requireStateOfJournal(postgres);
   const shared = postgres && (await connectSharedJournal(postgres, { ...identity, fence }, data, closing));
   const refusesInOutage = () => live.current.backupOutage === 'refuse';
   const commits =
     shared === undefined
-      ? new CommitTracker(database, data, refusesInOutage)
-      : new NodeCommits(shared.journal.journalCommits(database), refusesInOutage);
+      ? new CommitTracker(database, tables, data, refusesInOutage)
+      : new NodeCommits(shared.journal.journalCommits(database), tables, refusesInOutage);
   const store =
     postgres === undefined
       ? commits.store
@@ -108,6 +103,7 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
   const freshRows: FreshRows = new FreshRows({ ...events, store, home, log }, allTables);
   return {
     store: freshRows.store,
+    tables,
     freshRows,
     postgres,
     commits,

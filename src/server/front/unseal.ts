@@ -13,16 +13,18 @@ import { openRows } from '../../platform/database/rows.ts';
 import { Domain } from '../../seal/domain-keys/domain.ts';
 import { reloadingEngine } from '../../seal/domain-keys/reloading-engine.ts';
 import { domainRow } from '../../seal/domain-keys/state-row.ts';
+import type { CallSeal } from '../../seal/state.ts';
 import { SharedSettings } from '../../settings/shared.ts';
+import type { StartContext } from '../../settings/start-context.ts';
 import type { EnginePairs } from './engines.ts';
 import { connectEngines } from './engines.ts';
-import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
+import type { StoreAndJournal } from './store-and-journal.ts';
 
 /** Connects the engines, loads the domain state into them, and recovers the journal after an unclean shutdown. */
 export async function unseal(
   opening: StartContext,
   pairs: EnginePairs,
-  { store, postgres, sealFence, audit, events, freshRows }: StoreAndJournal,
+  { store, tables, postgres, sealFence, audit, events, freshRows }: StoreAndJournal,
 ) {
   const { settings, live, log, closing } = opening;
   let domain: Domain | undefined;
@@ -32,7 +34,7 @@ export async function unseal(
     log,
   });
   closing.defer(() => client.close());
-  const parts = { ...events, store, engine: client, dev: settings.dev };
+  const parts = { ...events, store, tables, engine: client, dev: settings.dev };
   domain = closing.adopt(new Domain({ ...parts, log: (event, facts) => log.warn(event, facts) }), (open) =>
     open.stop(),
   );
@@ -103,3 +105,8 @@ function logRecovery({ appended, dropped, closedSessions }: StartupRecovery, log
 
 /** `restore`: set if the folder was restored from a backup and the restore is not complete yet. */
 export type Unsealed = Awaited<ReturnType<typeof unseal>>;
+
+/** The front before its services start. `started` is in milliseconds since the epoch. */
+export type OpenFront = StartContext &
+  StoreAndJournal &
+  Unsealed & { readonly seal: CallSeal; readonly started: number };

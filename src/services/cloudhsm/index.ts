@@ -12,6 +12,7 @@ import { addExportReceipt } from './operator/add-export-receipt.ts';
 import { backUpHsmClusters } from './operator/back-up-hsm-clusters.ts';
 import { listHsmClusters } from './operator/list-hsm-clusters.ts';
 import { recordSavedSecrets } from './operator/record-saved-secrets.ts';
+import { cloudHsmProblems } from './problems.ts';
 import { backupResource, clusterResource } from './resources.ts';
 import { cloudHsmJobs, startCloudHsm } from './start.ts';
 
@@ -35,6 +36,7 @@ export const cloudHsmService = defineService({
   // The file of a backup names no others, and a reset keeps it.
   content: { listedFiles: async () => [], free: () => undefined },
   init: 'none',
+  problems: cloudHsmProblems,
   jobs: (started) => cloudHsmJobs(started),
   operatorOperations: (started) => [
     listHsmClusters(started.directory),
@@ -62,5 +64,7 @@ export { Clusters } from './clusters.ts';
 export { clusterIdIn } from './ids.ts';
 export type { SavedCluster } from './operator/cluster-backups.ts';
 export type { ClusterImage, ClusterImages, StaleCluster } from './operator/cluster-images.ts';
-export { deviceStates, type HsmInventory, hsmInventory } from './operator/hsm-inventory.ts';
+export { deviceStates } from './operator/hsm-inventory.ts';
 export { type HsmStatus, hsmStatus, hsmStatusMembers } from './operator/hsm-status.ts';
+
+export { cloudHsmProblems };

@@ -38,6 +38,7 @@ export const cloudTrailService = defineService({
   inConsole: 'all',
   content: 'none',
   init: 'none',
+  problems: 'none',
   jobs: () => ({}),
   operatorOperations: () => [],
 });

@@ -46,6 +46,7 @@ export const ebsService = defineService({
   inConsole: [],
   content: 'none',
   init: 'none',
+  problems: 'none',
   jobs: uploadJobs,
   operatorOperations: () => [],
 });

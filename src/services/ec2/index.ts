@@ -11,6 +11,7 @@ import { effects } from './effects.ts';
 import { unsupported } from './errors.ts';
 import { volumeJobs } from './jobs.ts';
 import * as operations from './operations/index.ts';
+import { ec2Problems } from './problems.ts';
 import { snapshotResource, volumeResource } from './resources.ts';
 import { joinStorageLimits } from './storage-limit.ts';
 import {
@@ -55,6 +56,7 @@ export const ec2Service = defineService({
     },
   },
   init: 'none',
+  problems: ec2Problems,
   jobs: volumeJobs,
   operatorOperations: () => [],
 });
@@ -82,3 +84,5 @@ export {
   type SnapshotRecord,
   snapshotTable,
 } from './tables.ts';
+
+export { ec2Problems };

@@ -34,6 +34,7 @@ export const iamService = defineService({
   inConsole: operations.filter(({ readOnly }) => readOnly).map(({ name }) => name),
   content: 'none',
   init: async () => (await import('./init.ts')).sections,
+  problems: 'none',
   jobs: () => ({}),
   operatorOperations: () => [],
 });

@@ -18,6 +18,7 @@ import { materialTable } from './materials.ts';
 import * as operations from './operations/index.ts';
 import { findAliases } from './operator/find-aliases.ts';
 import { resetKeyPolicy } from './operator/reset-key-policy.ts';
+import { kmsProblems } from './problems.ts';
 import { keyResource } from './resources.ts';
 import { kmsJobs, startKms } from './start.ts';
 
@@ -71,6 +72,7 @@ export const kmsService = defineService({
   ],
   content: 'none',
   init: async () => (await import('./init.ts')).sections,
+  problems: kmsProblems,
   jobs: (kms) => ({ ...kmsJobs(kms), ...keyStoreJobs(kms.stores, kms) }),
   operatorOperations: (kms) => [resetKeyPolicy(kms), findAliases(kms)],
 });
@@ -126,3 +128,5 @@ export { isPermanent, isUsableMaterial } from './rules/imported-material.ts';
 export { stateOf } from './rules/key-states.ts';
 export { hideDecryptionCause } from './rules/key-use.ts';
 export { DESTROY, ERASE, EXPIRE } from './timers.ts';
+
+export { kmsProblems };

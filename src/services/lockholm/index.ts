@@ -138,6 +138,7 @@ export const lockholmService = defineService({
   ],
   content: 'none',
   init: 'none',
+  problems: 'none',
   jobs: () => ({}),
   operatorOperations: () => [],
 });

@@ -19,6 +19,7 @@ import { claimStorage } from './operator/claim-storage.ts';
 import { getStorageUsage } from './operator/get-storage-usage.ts';
 import { setStorageLimit } from './operator/set-storage-limit.ts';
 import { describeStorageCheck, startStorageCheck } from './operator/storage-check.ts';
+import { s3Problems } from './problems.ts';
 import { S3Protocol } from './requests/protocol.ts';
 import { bucketResource } from './resources.ts';
 import { content, startS3 } from './start.ts';
@@ -55,6 +56,7 @@ export const s3Service = defineService({
   ],
   content,
   init: async () => (await import('./init.ts')).sections,
+  problems: s3Problems,
   jobs: () => ({}),
   operatorOperations: ({ s3: { rows, limits }, check, upkeep }) => [
     claimStorage(upkeep),

@@ -35,6 +35,7 @@ export const stsService = defineService({
   inConsole: ['AssumeRoleWithWebIdentity', 'GetCallerIdentity'],
   content: 'none',
   init: 'none',
+  problems: 'none',
   jobs: () => ({}),
   operatorOperations: () => [],
 });

@@ -36,6 +36,7 @@ export const taggingService = defineService({
   inConsole: 'all',
   content: 'none',
   init: 'none',
+  problems: 'none',
   jobs: () => ({}),
   operatorOperations: () => [],
 });

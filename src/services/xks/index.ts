@@ -55,6 +55,7 @@ export const xksService = defineService({
   inConsole: [],
   content: 'none',
   init: 'none',
+  problems: 'none',
   jobs: () => ({}),
   operatorOperations: () => [],
 });

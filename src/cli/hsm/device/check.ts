@@ -3,7 +3,7 @@ import { type Command, Option } from 'commander';
 import { messageOf } from '../../../core/errors.ts';
 import { toBroker } from '../../../hsm/protocol/broker-messages.ts';
 import { HsmError } from '../../../hsm/protocol/errors.ts';
-import { Link } from '../../../hsm/protocol/link.ts';
+import { HsmLink } from '../../../hsm/protocol/link.ts';
 import { BrokerProcess } from '../../../hsm-host/broker/process.ts';
 import { type Device, readDevices } from '../../../hsm-host/devices.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
@@ -34,7 +34,7 @@ export function registerDeviceCheck(device: Command): void {
     const found = findDevice(options.devices, name);
     const pin = options.pinFile === undefined ? undefined : await readPin(options.pinFile);
     const broker = new BrokerProcess(name, () => undefined);
-    const link = new Link(await broker.connect(found), toBroker, { pauseWhenBlocked: false });
+    const link = new HsmLink(await broker.connect(found), toBroker, { pauseWhenBlocked: false });
     try {
       return await check(link, pin);
     } catch (error) {
@@ -61,7 +61,7 @@ function findDevice(file: string, name: string): Device {
   }
 }
 
-async function check(link: Link<typeof toBroker>, pin: string | undefined): Promise<Answer> {
+async function check(link: HsmLink<typeof toBroker>, pin: string | undefined): Promise<Answer> {
   const { missing, ...token } = await link.call('describe', {});
   if (missing.length > 0) throw new HsmError('device', `its token lacks ${missing.join(' and ')}`);
   if (pin !== undefined) {

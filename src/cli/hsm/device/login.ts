@@ -1,11 +1,11 @@
 import type { Command } from 'commander';
 import type { HsmConnection } from '../../../hsm/client/connection.ts';
 import { HsmError } from '../../../hsm/protocol/errors.ts';
+import { HSM_DEVICE_PIN } from '../../../settings/hsm-variables.ts';
 import { Failure } from '../../failure.ts';
 import { setAnswerAction } from '../answer.ts';
 import { addLoginOptions, credentials, type LoginOptions, withSession } from '../login.ts';
 import { readSecret } from '../secrets.ts';
-import { HSM_DEVICE_PIN } from '../variables.ts';
 
 export const PIN_HELP = `the PIN of the device, or - for a line of standard input (${HSM_DEVICE_PIN}; default: prompt)`;
 

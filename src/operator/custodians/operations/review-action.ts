@@ -1,10 +1,11 @@
 import { ADDITIONAL_MAX } from '../../../platform/audit/event-body.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { actionTable } from '../../../platform/service/custodians/actions.ts';
+import { copyEventTo } from '../../../platform/service/custodians/copy-event.ts';
 import { rulesTable } from '../../../platform/service/custodians/rules.ts';
 import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import { structure, text } from '../../../platform/service/operator/shapes.ts';
-import { copyEventTo, type GateParts, loadRules, noCustodians, signedFile } from '../gate.ts';
+import { type GateParts, loadRules, noCustodians, signedFile } from '../gate.ts';
 import { refused } from '../quorum.ts';
 
 /** Records a reviewer's signed finding on an approved action. A finding cannot be replaced. */

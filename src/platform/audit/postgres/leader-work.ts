@@ -1,7 +1,7 @@
 /** The leader's work for the journal: numbering, the derived rows, the sessions of dead nodes, and retention. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../../../core/errors.ts';
-import type { LeaderWork } from '../../jobs/leader.ts';
+import type { LeaderWork } from '../../database/leader.ts';
 import type { SharedDeclarationEntries } from '../declaration-entries.ts';
 import type { OpenSession } from '../views/counters.ts';
 import { type SharedViewsParts, ViewsWriter } from '../views/shared-views.ts';

@@ -6,7 +6,7 @@
 import type { Log } from '../../../core/log.ts';
 import { HsmError } from '../../../hsm/protocol/errors.ts';
 import { isConflict } from '../../../platform/database/conflict.ts';
-import type { Term } from '../../../platform/jobs/leader.ts';
+import type { Term } from '../../../platform/database/leader.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import {
   type ClusterRecord,

@@ -1,6 +1,5 @@
-/** The HSMs and key stores of all accounts, for monitoring. Unlike the status, it calls no HSM and reads no keys. */
+/** The HSMs of all accounts, for monitoring. Unlike the status, it calls no HSM and reads no keys. */
 import { parseCertificate } from '../../../hsm/protocol/chain.ts';
-import type { KeyStores } from '../../kms/index.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { isUsable } from '../cluster/describe.ts';
 import { hsmProblem } from '../cluster/hsm-problem.ts';
@@ -13,15 +12,11 @@ export interface HsmInventory {
   readonly hsms: readonly { readonly id: string; readonly state: string; readonly isFaulty: boolean }[];
   /** One for each cluster with a device. `state` is `unknown` while none of its HSMs is active. */
   readonly devices: readonly { readonly id: string; readonly state: (typeof deviceStates)[number] }[];
-  readonly keyStores: readonly { readonly id: string; readonly state: string }[];
   /** The active clusters. `expires` is when their certificate or that of their CA does, in ms since the epoch. */
   readonly clusters: readonly { readonly id: string; readonly expires: number }[];
 }
 
-export async function hsmInventory(
-  { clusters, host }: CloudHsm,
-  keyStores: KeyStores,
-): Promise<HsmInventory> {
+export async function hsmInventory({ clusters, host }: CloudHsm): Promise<HsmInventory> {
   const all = await Array.fromAsync(clusters.everywhere(), ({ value }) => value);
   return {
     hsms: all.flatMap((cluster) =>
@@ -34,10 +29,6 @@ export async function hsmInventory(
     devices: all
       .filter(({ device, state }) => device !== undefined && state === 'ACTIVE')
       .map((cluster) => ({ id: `${cluster.device} of ${cluster.id}`, state: deviceState(cluster, host) })),
-    keyStores: [
-      ...(await Array.fromAsync(keyStores.everywhere(), ({ value }) => value)),
-      ...(await keyStores.allExternal()),
-    ].map(({ id, state }) => ({ id, state })),
     clusters: all.flatMap(({ id, state, initialization }) =>
       state === 'ACTIVE' && initialization !== undefined ? [{ id, expires: expiryOf(initialization) }] : [],
     ),

@@ -2,7 +2,7 @@
 
 import type { AccountRegion } from '../../../../core/ids.ts';
 import type { HsmError } from '../../../../hsm/protocol/errors.ts';
-import { outsideTerm } from '../../../../platform/jobs/leader.ts';
+import { outsideTerm } from '../../../../platform/database/leader.ts';
 import type { HsmClusters } from '../../hsm-clusters.ts';
 import { isConnected, type KeyStoreRecord, keyStoreRowId } from '../../key-store.ts';
 import type { KeyStores } from '../../key-stores.ts';

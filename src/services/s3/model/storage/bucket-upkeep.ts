@@ -2,7 +2,7 @@
 
 import { messageOf } from '../../../../core/errors.ts';
 import { BucketError } from '../../../../platform/bucket/errors.ts';
-import { outsideTerm, type Term } from '../../../../platform/jobs/leader.ts';
+import { outsideTerm, type Term } from '../../../../platform/database/leader.ts';
 import type { Platform } from '../../../../platform/service/platform.ts';
 import { collectUnused } from '../../content/bucket/bucket-store.ts';
 import type { ContentBucket } from '../../content/bucket/content-bucket.ts';

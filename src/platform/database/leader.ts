@@ -7,9 +7,9 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { MaybePromise } from '../../core/maybe-promise.ts';
-import { isConflict } from '../database/conflict.ts';
-import { isInState, type RowState, type Store, StoreError } from '../database/contract.ts';
-import { withCommit } from '../database/with-commit.ts';
+import { isConflict } from './conflict.ts';
+import { isInState, type RowState, type Store, StoreError } from './contract.ts';
+import { withCommit } from './with-commit.ts';
 
 /** One uninterrupted period in which this node leads. */
 export interface Term {

@@ -5,8 +5,8 @@
 import { constants, existsSync, type Stats } from 'node:fs';
 import { access, chmod, mkdir, readdir, realpath, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { readFileIfExists, replaceFileDurably, syncFolder } from '../files/durable-file.ts';
-import { findFilesOpenToOthers } from '../files/private-files.ts';
+import { readFileIfExists, replaceFileDurably, syncFolder } from './durable-file.ts';
+import { findFilesOpenToOthers } from './private-files.ts';
 
 /**
  * `locked`: another server uses the folder. `permissions`: the folder or a file in it belongs to another user, is open

@@ -1,0 +1,26 @@
+/** Backups and restores (docs/operate/backup.md). */
+
+import type { Subsystem } from '../platform/service/subsystem.ts';
+import { backedUpPoolTable } from '../services/ec2/index.ts';
+import { progressTable, segmentTable, unsavedKeyTable } from './nodes/records.ts';
+import { createBackup } from './operations/create-backup.ts';
+import { deleteBackup } from './operations/delete-backup.ts';
+import { describeBackup } from './operations/describe-backup.ts';
+import { listBackups } from './operations/list-backups.ts';
+import { promoteServer } from './operations/promote-server.ts';
+import { pruneBackup } from './operations/prune-backup.ts';
+import { resumeAccount } from './operations/resume-account.ts';
+import type { WatchedBackup } from './problems.ts';
+import { backupProblems } from './problems.ts';
+import { backupTable } from './record.ts';
+import { captureTable } from './volumes/capture.ts';
+
+export const backupSubsystem: Subsystem<WatchedBackup> = {
+  tables: [backupTable, captureTable, backedUpPoolTable, progressTable, unsavedKeyTable, segmentTable],
+  problems: backupProblems,
+  jobs: () => ({}),
+  operatorOperations: (parts) =>
+    [createBackup, describeBackup, listBackups, deleteBackup, pruneBackup, promoteServer, resumeAccount].map(
+      (operation) => operation(parts),
+    ),
+};

@@ -1,0 +1,104 @@
+/** The problems of backups, and of a server that was restored from one. */
+
+import type { Problems } from '../platform/service/problems.ts';
+import { idsWhere, listed } from '../platform/service/problems.ts';
+import type { StartContext } from '../settings/start-context.ts';
+import { listBackups } from './record.ts';
+import type { BackupParts } from './status.ts';
+import type { CapturedDisk } from './volumes/captures.ts';
+import { capturedTimes } from './volumes/captures.ts';
+
+export type WatchedBackup = BackupParts & Pick<StartContext, 'settings' | 'clock'>;
+
+interface BackupState {
+  /** The time up to which changes are backed up, in ms since the epoch; 0 if there is no backup. */
+  readonly backedUp: number;
+  readonly volumes: readonly CapturedDisk[];
+}
+
+/** A repository gets a point every minute, even if nothing changes. A daily snapshot may be two hours late. */
+const STALE_MS = { repository: 3_600_000, snapshot: 26 * 3_600_000 };
+
+export const backupProblems: Problems<WatchedBackup, BackupState> = {
+  async read({ rows, continuous }) {
+    const newest = (await listBackups(rows)).findLast(
+      ({ value }) => value.status === 'Complete' && value.kind === undefined,
+    );
+    return {
+      volumes: await capturedTimes(rows),
+      backedUp: Math.max(newest?.value.created ?? 0, continuous?.state.newest?.time ?? 0),
+    };
+  },
+  kinds: {
+    VolumeBackupStale: {
+      level: 'critical',
+      minutes: 60,
+      summary: 'A volume or snapshot has not been backed up for more than a day.',
+      advice:
+        'Look for `not captured` in the log, and check that the repository is fast enough for the blocks that change in a day. ' +
+        'The server retries every ten minutes.',
+      detect: ({ path, suspension, clock }, state) =>
+        path === null || suspension.isDrill()
+          ? undefined
+          : idsWhere(
+              state?.volumes,
+              ({ kind, captured, created }) =>
+                (kind === 'volume' || captured === undefined) &&
+                (captured ?? created) < clock.now() - STALE_MS.snapshot,
+            ),
+    },
+    BackupFailing: {
+      level: 'critical',
+      minutes: 5,
+      summary: 'The backup repository cannot be written or pruned.',
+      advice:
+        'Check that its disk is mounted and has space, or that its bucket can be reached; `lockholm status` shows the reason. ' +
+        'The server then catches up. ' +
+        'While it cannot be written, new key material is refused and changes are in no backup.',
+      detect: ({ continuous }) => continuous?.state.problem,
+    },
+    BackupStale: {
+      level: 'warning',
+      minutes: 30,
+      summary: 'There is no backup of the last hour, or of the last 26 hours without a repository.',
+      advice:
+        'Set up backups as docs/operate/backup.md describes. If they are set up, check that their target is mounted and has space. ' +
+        'If this disk fails, keys created since the last backup are lost, with all data under them.',
+      detect: ({ settings, suspension, clock, path }, state) =>
+        settings.dev || suspension.isDrill()
+          ? undefined
+          : state &&
+            staleBackup(state, clock.now() - (path === null ? STALE_MS.snapshot : STALE_MS.repository)),
+    },
+    BackupIncomplete: {
+      level: 'warning',
+      minutes: 30,
+      summary: 'The latest keys and users of an HSM cluster may be missing from the backup.',
+      advice:
+        '`lockholm status` shows why the cluster cannot be backed up. If it is locked, have its tenant unlock it.',
+      detect: ({ continuous }) =>
+        listed(continuous?.state.newest?.staleClusters.map(({ clusterId }) => clusterId)),
+    },
+    NotPromoted: {
+      level: 'warning',
+      minutes: 30,
+      summary: 'The server was restored and not promoted, so it writes no backup and runs no HSM or timer.',
+      advice:
+        'If it replaces a lost server, promote it as docs/operate/backup.md describes. If this is a drill, stop it when you are done.',
+      detect: ({ suspension, settings }) => (suspension.isDrill() ? settings.data : undefined),
+    },
+    AccountsSuspended: {
+      level: 'warning',
+      minutes: 30,
+      summary: 'Accounts are still suspended after a restore.',
+      advice:
+        'The restore may have brought back access that was revoked. Review and resume each account as docs/operate/backup.md describes.',
+      detect: ({ suspension }) => listed(suspension.accounts.map(({ id }) => id)),
+    },
+  },
+};
+
+function staleBackup({ backedUp }: BackupState, oldest: number): string | undefined {
+  if (backedUp === 0) return 'no complete backup is recorded';
+  return backedUp < oldest ? `the newest is of ${new Date(backedUp).toISOString()}` : undefined;
+}

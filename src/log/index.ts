@@ -1,0 +1,24 @@
+/** The log: the Merkle tree over the journal, its checkpoints, and the comparison of rows with the journal. */
+
+import { snapshotTable } from '../platform/audit/fresh-rows/snapshot.ts';
+import { tileTable, treeTable } from '../platform/audit/tree-rows.ts';
+import type { Tables } from '../platform/database/table.ts';
+import { untypedTable } from '../platform/database/table.ts';
+import type { Subsystem } from '../platform/service/subsystem.ts';
+import { refusedRowOperations } from './operations/refused-rows.ts';
+import { treeOperations } from './operations/tree.ts';
+import type { WatchedLog } from './problems.ts';
+import { logProblems } from './problems.ts';
+import { INDEX_JOB, indexJob } from './rebuild-indexes.ts';
+
+export const logSubsystem: Subsystem<WatchedLog & { readonly tables: Tables }> = {
+  // The first two are written without `Rows`.
+  tables: [{ ...untypedTable('last-usage'), backup: 'async' }, snapshotTable, treeTable, tileTable],
+  problems: logProblems,
+  jobs: ({ rows, tables }) => ({ [INDEX_JOB]: indexJob(rows, tables) }),
+  operatorOperations: ({ tree, freshRows, rows, shared }) => [
+    ...treeOperations(tree, rows),
+    ...refusedRowOperations(freshRows, rows),
+    ...(shared ? [shared.operation] : []),
+  ],
+};

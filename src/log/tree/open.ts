@@ -1,0 +1,51 @@
+/** Connects the tree over the journal with a node's store, engine and retention. */
+
+import type { FreshRows } from '../../platform/audit/fresh-rows/fresh-rows.ts';
+import type { FileJournal } from '../../platform/audit/journal/journal.ts';
+import type { Audit } from '../../platform/audit/open-audit.ts';
+import { treeTable } from '../../platform/audit/tree-rows.ts';
+import type { Store } from '../../platform/database/contract.ts';
+import { openRows } from '../../platform/database/rows.ts';
+import type { FrontRows, RowAuthenticator } from '../../platform/database/rows-contract.ts';
+import type { EventParts } from '../../platform/service/server-event.ts';
+import type { StartContext } from '../../settings/start-context.ts';
+import { findProof } from './anchor.ts';
+import { Leaves } from './leaves.ts';
+import type { TreeParts } from './parts.ts';
+import { ServerTree } from './tree.ts';
+
+interface TreeStart extends StartContext, Pick<TreeParts, 'engine'> {
+  readonly rows: FrontRows;
+  readonly store: Store;
+  readonly authenticator: RowAuthenticator;
+  readonly audit: Pick<Audit, 'checkViews'>;
+  readonly events: EventParts & Pick<TreeParts, 'journal'>;
+  readonly fileJournal: FileJournal | undefined;
+  readonly retention: { treeNeeds(): number };
+  readonly freshRows: FreshRows;
+}
+
+/** The caller starts `lead`. Until then, checkpoints are signed only on demand. */
+export async function openServerTree(front: TreeStart): Promise<ServerTree> {
+  const { settings, live, log, closing, store, audit, events, fileJournal, retention, freshRows } = front;
+  const { rows, engine, authenticator } = front;
+  const leaves = new Leaves(events.journal);
+  if (fileJournal !== undefined) fileJournal.onWrite = leaves.add;
+  const tree = new ServerTree({
+    ...events,
+    leaves,
+    rows,
+    treeRows: await openRows(store, authenticator, { cacheRows: 1 }),
+    engine,
+    data: settings.data,
+    witnesses: () => live.current.witnesses,
+    anchorRows: (kept) => freshRows.anchor(kept, () => findProof(rows)),
+    checkViews: audit.checkViews,
+    report: (error) => log.warn('no checkpoint was signed', { error }),
+  });
+  retention.treeNeeds = () => tree.needed;
+  closing.defer(() => tree.close());
+  // Any node may be the next leader, so each remembers every head.
+  closing.defer(rows.watch(treeTable, () => void tree.status()));
+  return tree;
+}

@@ -1,0 +1,65 @@
+/** What concerns the server as a whole: its status, clock and settings, accounts, custodians and custody reports. */
+
+import { declarationTable } from '../custody/declarations.ts';
+import { nodeHostTable } from '../custody/node-hosts.ts';
+import { accessKeyTable } from '../platform/auth/access-keys.ts';
+import { accountTable } from '../platform/auth/accounts.ts';
+import { consoleKeyTable } from '../platform/auth/console-sessions.ts';
+import { nameTable } from '../platform/auth/directory/directory.ts';
+import { iamTable } from '../platform/auth/directory/entity.ts';
+import { leaderTable, nodeTable } from '../platform/database/nodes.ts';
+import { settingTable } from '../platform/database/table.ts';
+import { jobTable } from '../platform/jobs/job-record.ts';
+import { actionTable } from '../platform/service/custodians/actions.ts';
+import { recipientTable } from '../platform/service/custodians/recipients.ts';
+import { rulesTable } from '../platform/service/custodians/rules.ts';
+import type { Subsystem } from '../platform/service/subsystem.ts';
+import { sharedSettingsTable } from '../settings/shared-row.ts';
+import { accountOperations } from './accounts/index.ts';
+import { approveSettings } from './custodians/operations/approve-settings.ts';
+import { describeCustodians } from './custodians/operations/describe-custodians.ts';
+import { putRules } from './custodians/operations/put-rules.ts';
+import { reviewAction } from './custodians/operations/review-action.ts';
+import type { CustodianParts } from './custodians/parts.ts';
+import { listAccess } from './custody/list-access.ts';
+import { custodyOperations } from './custody/operations.ts';
+import type { ServerCustody } from './custody/start.ts';
+import { acknowledgeClock } from './operations/acknowledge-clock.ts';
+import { eraseStorage } from './operations/erase-storage.ts';
+import { getStatus } from './operations/get-status.ts';
+import { reloadSettings } from './operations/reload-settings.ts';
+import type { OperatorParts } from './parts.ts';
+import type { WatchedServer } from './problems.ts';
+import { serverProblems } from './problems.ts';
+
+export interface StartedOperator extends WatchedServer {
+  readonly parts: OperatorParts;
+  readonly custodians: CustodianParts & WatchedServer['custodians'];
+  readonly custody: ServerCustody;
+  readonly erase: () => Promise<void>;
+}
+
+/** It starts with the listeners, when jobs are running already, and therefore cannot have any. */
+export const operatorSubsystem: Omit<Subsystem<StartedOperator>, 'jobs'> = {
+  // The operator also answers for the tables of the platform.
+  tables: [
+    ...[settingTable, sharedSettingsTable, jobTable, nodeTable, leaderTable],
+    ...[accountTable, accessKeyTable, iamTable, nameTable, consoleKeyTable],
+    ...[rulesTable, actionTable, recipientTable],
+    ...[declarationTable, nodeHostTable],
+  ],
+  problems: serverProblems,
+  operatorOperations: ({ parts, custodians, custody, live, postgres, rows, erase, clock }) => [
+    getStatus(parts),
+    acknowledgeClock(parts),
+    reloadSettings(() => live.reload(), custodians.heldBack),
+    eraseStorage(postgres !== undefined, rows, erase, () => clock.now()),
+    ...accountOperations(parts),
+    describeCustodians(parts),
+    reviewAction(parts),
+    putRules(custodians),
+    approveSettings(custodians),
+    ...custodyOperations(custody.api),
+    listAccess(custody.reporter),
+  ],
+};

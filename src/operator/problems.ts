@@ -1,0 +1,257 @@
+/** The problems of the server as a whole: its machine, database, nodes, listeners, settings and custodians. */
+
+import type { JournalBudget } from '../platform/api/journal-budget.ts';
+import type { Pipeline } from '../platform/api/pipeline.ts';
+import type { CatchUp } from '../platform/database/catch-up.ts';
+import type { PostgresStore } from '../platform/database/postgres/store.ts';
+import type { Rows } from '../platform/database/rows-contract.ts';
+import type { DiskSpaceMonitor, FreeSpace } from '../platform/files/disk-space.ts';
+import type { Election } from '../platform/jobs/election.ts';
+import type { LeaderJobs } from '../platform/jobs/leader-jobs.ts';
+import { isReviewOverdue, listActions } from '../platform/service/custodians/actions.ts';
+import type { Problems } from '../platform/service/problems.ts';
+import { idsWhere, listed } from '../platform/service/problems.ts';
+import type { SharedSettings } from '../settings/shared.ts';
+import type { StartContext } from '../settings/start-context.ts';
+import type { EngineWatch } from './engine-watch.ts';
+import type { FailedAuthentication } from './monitoring/failed-authentication.ts';
+import type { Tls } from './tls/tls.ts';
+
+export interface WatchedServer extends Pick<StartContext, 'live' | 'clock'> {
+  readonly isStarting: () => boolean;
+  readonly rows: Rows;
+  readonly pipeline: Pick<Pipeline, 'unready'>;
+  readonly budget: Pick<JournalBudget, 'problem'>;
+  readonly failures: Pick<FailedAuthentication, 'problem'>;
+  readonly watch: Pick<EngineWatch, 'unready'>;
+  readonly jobs: Pick<LeaderJobs, 'status'>;
+  readonly disks: Pick<DiskSpaceMonitor, 'problem'>;
+  /** Returns the space on each disk that the server writes to. */
+  readonly measureDisks: () => readonly (FreeSpace & { readonly id: string })[];
+  readonly erasureProblem: () => string | undefined;
+  readonly tls: Tls | undefined;
+  /** Set if the listener of the XKS proxies has a certificate of its own. */
+  readonly xksTls: Tls | undefined;
+  readonly custodians: { heldBack(): readonly string[] };
+  readonly backups: { differsFromLeader(): Promise<boolean> };
+  /** This member and the following ones are present on a node. */
+  readonly postgres: PostgresStore | undefined;
+  readonly catchUp: Pick<CatchUp, 'problem'> | undefined;
+  readonly joined: { readonly election: Election } | undefined;
+  readonly sharedSettings: Pick<SharedSettings, 'differing'> | undefined;
+}
+
+interface ServerState {
+  readonly overdueReviews: number;
+  readonly isReplicationAsynchronous: boolean;
+  readonly hasOtherBackup: boolean;
+}
+
+const LOW_BYTES = 50 * 1024 ** 3;
+
+export const serverProblems = {
+  read: async ({ rows, clock, postgres, backups }) => ({
+    overdueReviews: (await listActions(rows)).filter((one) => isReviewOverdue(one, clock.now())).length,
+    isReplicationAsynchronous: (await postgres?.isReplicationAsynchronous()) ?? false,
+    hasOtherBackup: await backups.differsFromLeader(),
+  }),
+  kinds: {
+    Starting: {
+      level: 'unready',
+      minutes: 10,
+      summary: 'The server has not finished starting.',
+      advice:
+        'Read its log. A large init file can take this long. Clients cannot connect until it is applied.',
+      detect: ({ isStarting }) => (isStarting() ? 'the server is starting' : undefined),
+    },
+    DatabaseUnavailable: {
+      level: 'unready',
+      minutes: 1,
+      summary: 'PostgreSQL does not answer this node, so every call fails.',
+      advice:
+        'The log has the cause. Check the database, the network and the password. Do not restart the node: ' +
+        'it resumes automatically.',
+      detect: ({ catchUp }) => catchUp?.problem,
+    },
+    ClockOffset: {
+      level: 'unready',
+      minutes: 1,
+      summary:
+        'The clock of this node differs from that of the database, so it refuses calls and does not lead.',
+      advice: 'Find out which of the two is wrong, and synchronise it. The node resumes automatically.',
+      detect: ({ joined }) => joined?.election.clockProblem,
+    },
+    JournalUnwritable: {
+      level: 'unready',
+      minutes: 1,
+      summary: 'The journal cannot be written, so every call fails.',
+      advice:
+        'Find the cause in the log. If the disk is full, free some space; the next successful call ends the problem. ' +
+        'After an I/O error, repair the disk and restart the server.',
+      detect: ({ pipeline }) => pipeline.unready,
+    },
+    DiskFull: {
+      level: 'unready',
+      minutes: 0,
+      summary: 'The disk under the database or the journal is full.',
+      advice:
+        'Enlarge the disk, or free at least 8 MiB outside the data folder. The server resumes automatically, ' +
+        'and nothing that it acknowledged is lost.',
+      detect: ({ disks }) => disks.problem,
+    },
+    EngineUnavailable: {
+      level: 'unready',
+      minutes: 1,
+      summary: 'An engine does not answer, so keys cannot be used.',
+      advice:
+        'The server restarts it automatically. If the problem lasts, look for `child-restart` in the log, ' +
+        'and check whether the machine has run out of memory.',
+      detect: ({ watch }) => watch.unready,
+    },
+    CertificateUnusable: {
+      level: 'degraded',
+      minutes: 0,
+      summary: 'The TLS certificate in use is expired or otherwise invalid, so clients refuse to connect.',
+      advice:
+        'Check the clock, then replace the files of `tls-cert` and `tls-key`. The server loads them within seconds.',
+      detect: ({ tls, clock }) => tls?.validity.problem(clock.now()),
+    },
+    NoLeader: {
+      level: 'critical',
+      minutes: 1,
+      summary:
+        'No node is known to lead, so rotations, deletions and other background work may have stopped.',
+      advice:
+        '`lockholm status` lists the nodes. A node can lead only if its clock is right and it can write to the database.',
+      detect: ({ joined }) => joined?.election.leaderProblem,
+    },
+    ReplicationAsynchronous: {
+      level: 'warning',
+      minutes: 30,
+      summary: 'PostgreSQL replicates asynchronously, so a failover can lose keys and undo revocations.',
+      advice: 'Set `synchronous_standby_names` on the primary, and fail over only to a synchronous standby.',
+      detect: ({ postgres }, state) =>
+        state?.isReplicationAsynchronous ? postgres?.database.name : undefined,
+    },
+    NodeLost: {
+      level: 'warning',
+      minutes: 5,
+      summary: 'A node has stopped sending heartbeats without shutting down, so fewer nodes serve the calls.',
+      advice:
+        '`lockholm status` names its host and data folder. The problem ends when a node starts there, or after a day. ' +
+        'If you have replaced the node under another host name, silence the alert until then.',
+      detect: ({ joined }) =>
+        listed(joined?.election.lostNodes.map(({ host, folder }) => [host, folder ?? []].flat().join(':'))),
+    },
+    DiskLow: {
+      level: 'warning',
+      minutes: 10,
+      summary: 'A disk has less than 10% and less than 50 GiB free.',
+      advice:
+        'Enlarge the disk before calls fail. `lockholm storage usage` shows the space that S3 uses. ' +
+        'The journal grows without limit unless `journal-retention-days` is set. On nodes, raise `store-size` with the disk, and run `lockholm reload`.',
+      detect: ({ measureDisks }) =>
+        idsWhere(measureDisks(), ({ bytes, total }) => bytes < Math.min(total / 10, LOW_BYTES)),
+    },
+    StoreSizeUnknown: {
+      level: 'warning',
+      minutes: 5,
+      summary: 'The room in PostgreSQL is not known, so one account can fill it without a warning.',
+      advice:
+        "Set `store-size` on every node to the size of the database's disk, less the room for its write-ahead log.",
+      detect: ({ live, postgres }) => (live.current.storeSize === 0 ? postgres?.database.name : undefined),
+    },
+    CertificateRejected: {
+      level: 'warning',
+      minutes: 5,
+      summary: 'The files of the TLS certificate cannot be used, so the previous certificate stays in use.',
+      advice:
+        '`lockholm status` shows why. Correct the files before the next restart, because the previous certificate is only in memory.',
+      detect: ({ tls, xksTls }) => tls?.rejection ?? xksTls?.rejection,
+    },
+    CertificateExpiring: {
+      level: 'warning',
+      minutes: 10,
+      summary: 'The TLS certificate has less than 14 days and less than a quarter of its lifetime left.',
+      advice:
+        'Find out why it was not renewed, and replace the files of `tls-cert` and `tls-key`. No restart is needed.',
+      detect: ({ tls, xksTls, clock }) =>
+        tls?.validity.warning(clock.now()) ??
+        ofXks(xksTls?.validity.problem(clock.now()) ?? xksTls?.validity.warning(clock.now())),
+    },
+    AuthenticationFailures: {
+      level: 'warning',
+      minutes: 0,
+      summary: 'At least 50 requests failed authentication within a minute.',
+      advice:
+        '`lockholm audit tail --json --event AuthenticationFailed` shows their addresses and access keys. ' +
+        'Correct the credentials or the clock of your own clients, and block other addresses. The problem ends after five quiet minutes.',
+      detect: ({ failures }) => failures.problem,
+    },
+    CallsThrottled: {
+      level: 'warning',
+      minutes: 5,
+      summary: 'Calls of an account are throttled to save journal space.',
+      advice:
+        '`lockholm audit tail --json --event CallsThrottled` shows the callers. Stop the flood, ' +
+        'or raise `journal-budget` if the calls are wanted.',
+      detect: ({ budget }) => budget.problem,
+    },
+    ErasureFailed: {
+      level: 'warning',
+      minutes: 15,
+      summary: 'Deleted secrets may still be in the files of the database.',
+      advice:
+        'Stop other programs that read the database, and check that the disk has space for a copy of it. The server retries automatically.',
+      detect: ({ erasureProblem }) => erasureProblem(),
+    },
+    JobFailing: {
+      level: 'warning',
+      minutes: 15,
+      summary: 'A background job, such as a rotation or a deletion, is failing.',
+      advice: 'Look for `job-failed` in the log, and fix the cause. The server retries automatically.',
+      detect: ({ jobs }) => listed(jobs.status().failing),
+    },
+    SettingsNotApproved: {
+      level: 'warning',
+      minutes: 15,
+      summary: 'Some settings are not applied, because the custodians have not approved them.',
+      advice:
+        'Find out who changed them. Undo the change, or request it with `lockholm custodians settings`. ' +
+        'Remove `init`: a server with custodians never applies it.',
+      detect: ({ custodians }) => listed(custodians.heldBack()),
+    },
+    SettingsDiffer: {
+      level: 'warning',
+      minutes: 15,
+      summary: 'This node was started with other settings than those that all nodes share.',
+      advice:
+        'If its own values are right, run `lockholm reload` on it to apply them to all. Otherwise correct them. ' +
+        'Restart each node that still reports this.',
+      detect: ({ sharedSettings }, state) =>
+        listed([...(sharedSettings?.differing() ?? []), ...(state?.hasOtherBackup ? ['backup'] : [])]),
+    },
+    ReviewsOverdue: {
+      level: 'warning',
+      minutes: 0,
+      summary: 'Approved actions have awaited review for more than 30 days.',
+      advice:
+        'List them with `lockholm review`, and have a reviewer who took no part sign a finding on each.',
+      detect: (_, state) => (state?.overdueReviews ? `${state.overdueReviews} overdue` : undefined),
+    },
+    ClockInDoubt: {
+      level: 'warning',
+      minutes: 5,
+      summary: 'Scheduled deletions are paused, because the clock jumped.',
+      advice:
+        'Compare the clock with another one. If it is wrong, correct it. If it is right, run `lockholm clock acknowledge --yes`.',
+      detect({ jobs }) {
+        const { clock, message } = jobs.status();
+        return clock === 'trusted' ? undefined : (message ?? clock);
+      },
+    },
+  },
+} satisfies Problems<WatchedServer, ServerState>;
+
+/** An expired certificate of the proxies is only a warning, because the other listeners still serve. */
+const ofXks = (problem: string | undefined) => problem && `--xks-tls-cert: ${problem}`;

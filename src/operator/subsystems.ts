@@ -1,0 +1,54 @@
+/** The only list of the subsystems that are not services, and the tables and problems that follow from it. */
+
+import { backupSubsystem } from '../backup/index.ts';
+import { logSubsystem } from '../log/index.ts';
+import { ordersSubsystem } from '../orders/index.ts';
+import type { Table, Tables } from '../platform/database/table.ts';
+import type { RunningSubsystem } from '../platform/service/subsystem.ts';
+import { sealSubsystem } from '../seal/index.ts';
+import { services } from '../services/index.ts';
+import { operatorSubsystem } from './index.ts';
+import { listProblems } from './monitoring/monitor.ts';
+
+export const subsystems = {
+  seal: sealSubsystem,
+  log: logSubsystem,
+  backup: backupSubsystem,
+  orders: ordersSubsystem,
+};
+
+/** The running state of each subsystem, by name. */
+export type StartedSubsystems = {
+  readonly [Name in keyof typeof subsystems]: Parameters<(typeof subsystems)[Name]['jobs']>[0];
+};
+
+export const withDefinitions = (started: StartedSubsystems): readonly RunningSubsystem[] =>
+  Object.entries(subsystems).map(([name, definition]) => ({
+    definition,
+    started: started[name as keyof StartedSubsystems],
+  }));
+
+/** The tables that belong to no service. */
+export const serverTables: readonly Table<object>[] = [
+  operatorSubsystem,
+  ...Object.values(subsystems),
+].flatMap(({ tables }) => tables);
+
+export const allTables: readonly Table<object>[] = [
+  ...serverTables,
+  ...services.flatMap(({ tables }) => tables),
+];
+
+const byName = new Map(allTables.map((table) => [table.name, table]));
+
+export const tables: Tables = {
+  allTables,
+  tableNamed(name) {
+    const table = byName.get(name);
+    if (table === undefined) throw new RangeError(`table ${name} is not in the tables of any subsystem`);
+    return table;
+  },
+};
+
+/** Every kind of problem that a server can report, in the order in which it does. */
+export const allProblems = listProblems([...services, operatorSubsystem, ...Object.values(subsystems)]);

@@ -1,0 +1,65 @@
+/** Runs the jobs while this node leads, and reports their state on every node. */
+
+import type { LeaderWork } from '../database/leader.ts';
+import type { JobStatus, NodeFacts } from '../database/nodes.ts';
+import type { Election } from './election.ts';
+import type { JobRunnerOptions } from './job-runner.ts';
+import { JobRunner } from './job-runner.ts';
+
+type Work = Pick<NodeFacts, 'jobs' | 'orders'>;
+type OrderProgress = NonNullable<Work['orders']>[string];
+
+/** The election of a node, and its contribution to the node's heartbeats. */
+interface Heartbeats {
+  readonly election: Pick<Election, 'roster'>;
+  readonly report: { work(): Work };
+}
+
+const NO_JOBS: JobStatus = { running: 0, clock: 'trusted', held: [] };
+
+export class LeaderJobs {
+  /** The state of this process's productions of legal orders, by order. It is cleared when a term begins. */
+  readonly orders = new Map<string, OrderProgress>();
+  readonly #node: Heartbeats | undefined;
+  #runner: JobRunner | undefined;
+  #wake: (() => void) | undefined;
+
+  /** `node` is undefined if the database has only one server. */
+  constructor(node: Heartbeats | undefined) {
+    this.#node = node;
+    if (node !== undefined)
+      node.report.work = () =>
+        this.#runner ? { jobs: this.#runner.status(), orders: Object.fromEntries(this.orders) } : {};
+  }
+
+  /** Returns the leader's work, which has a new runner for each term. */
+  work(options: JobRunnerOptions): LeaderWork {
+    return (term) => {
+      const runner = new JobRunner(options);
+      this.orders.clear();
+      this.#runner = runner;
+      this.#wake = () => void term.run(() => runner.poll());
+      runner.start();
+      return () => {
+        this.#runner = undefined;
+        return runner.stop();
+      };
+    };
+  }
+
+  /** Starts the jobs that are due now, instead of at the next poll. */
+  readonly wake = (): void => this.#wake?.();
+
+  /** If another node leads, the status is that of its last heartbeat. */
+  status(): JobStatus {
+    return this.#runner?.status() ?? this.#leader?.jobs ?? NO_JOBS;
+  }
+
+  progressOf(order: string): OrderProgress | undefined {
+    return this.#runner === undefined ? this.#leader?.orders?.[order] : this.orders.get(order);
+  }
+
+  get #leader(): Work | undefined {
+    return this.#node?.election.roster.leader?.value;
+  }
+}

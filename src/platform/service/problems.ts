@@ -1,0 +1,43 @@
+/**
+ * A problem is a condition that needs the operator. Health checks, `lockholm status`, the metric `lockholm_problem`, the
+ * alert rules and docs/operate/alerts.md all derive from the problems that subsystems declare.
+ */
+
+/** The most urgent comes first. `unready` and `degraded` appear in health checks, and their alerts are critical. */
+export const problemLevels = ['unready', 'degraded', 'critical', 'warning'] as const;
+
+export interface ProblemText {
+  readonly level: (typeof problemLevels)[number];
+  /** How long the problem must last before its alert fires. */
+  readonly minutes: number;
+  /** Health checks show this to any client. */
+  readonly summary: string;
+  readonly advice: string;
+}
+
+/**
+ * `detect` returns what it observed, or undefined if the problem is absent. That may name tenants and paths, except at
+ * level `unready`, where health checks show it. Any client can request a health check, so the detectors of the first two
+ * levels get no stored state, and MUST only read memory.
+ */
+type Detector<Started, State> =
+  | { readonly level: 'unready' | 'degraded'; detect(started: Started): string | undefined }
+  | {
+      readonly level: 'critical' | 'warning';
+      detect(started: Started, state: State | undefined): string | undefined;
+    };
+
+export interface Problems<Started = unknown, State = unknown> {
+  /** Reads what the detectors need from the database or from another process. Until it succeeds, they get undefined. */
+  read(started: Started): Promise<State>;
+  /** Within a level, the most urgent comes first. */
+  readonly kinds: Readonly<Record<string, ProblemText & Detector<Started, State>>>;
+}
+
+/** Joins names into the result of a detector, which is undefined if there are none. */
+export const listed = (names: readonly string[] = []): string | undefined => names.join(', ') || undefined;
+
+export const idsWhere = <T extends { readonly id: string }>(
+  all: readonly T[] | undefined,
+  is: (item: T) => boolean,
+) => listed(all?.filter(is).map(({ id }) => id));

@@ -1,0 +1,104 @@
+/** The front's clients for the hosts of HSMs and of volumes. */
+
+import { hostname } from 'node:os';
+import type { Log } from '../../core/log.ts';
+import { HostClient } from '../../hsm-host/client.ts';
+import { HsmHosts } from '../../hsm-host/hosts.ts';
+import type { Commits } from '../../hsm-host/last-commit.ts';
+import { serverIdentity } from '../../hsm-host/preshared-key.ts';
+import { RemoteHost } from '../../hsm-host/remote-host.ts';
+import { commitsForHosts } from '../../log/host-commits.ts';
+import { ensureIdentity } from '../../log/identity.ts';
+import { outsideTerm } from '../../platform/database/leader.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { admitHost } from '../../services/ec2/index.ts';
+import { remoteHsmHosts } from '../../settings/hsm-hosts.ts';
+import type { Settings } from '../../settings/settings.ts';
+import type { HsmHostSetting } from '../../settings/values.ts';
+import { VolumeClient } from '../../volume-host/client.ts';
+import { VOLUME_HOST } from '../../volume-host/layout.ts';
+import type { OpenFront } from './unseal.ts';
+
+/** `requestLocal` asks the supervisor for a socket to the host on this machine. */
+export function createHsmHosts(settings: Settings, requestLocal: () => void, log: Log): HsmHosts {
+  // A node of several keeps nothing on its disk.
+  const local =
+    settings.hsmHost === null && settings.store === null
+      ? [new HostClient({ requestPair: requestLocal })]
+      : [];
+  return new HsmHosts([...local, ...remoteHsmHosts(settings).map((host) => remoteClient(host, log))]);
+}
+
+function remoteClient({ address, peerAddress, key, zones, account }: HsmHostSetting, log: Log): HostClient {
+  const remote = new RemoteHost({
+    address,
+    peerAddress,
+    keyFile: key,
+    warn: (event, facts) => log.warn(event, facts),
+  });
+  const client: HostClient = new HostClient({
+    machine: address.host,
+    zones,
+    account,
+    requestPair: (identity, commits) => remote.dial(client, identity, commits),
+    route: (hsmId, from) => remote.route(hsmId, from),
+  });
+  return client;
+}
+
+/**
+ * Returns a node's client for `lockholm volume-host` (docs/decisions/volume-host.md), or undefined without `--volume-host`.
+ * The client connects only after `open`, so that a restored server never uses the identity of the one that it was copied from.
+ */
+function remoteVolumeHost(
+  { volumeHost: address, volumeHostKey: keyFile }: Settings,
+  rows: Rows,
+  commits: Commits | undefined,
+  log: Log,
+) {
+  if (address === null) return undefined;
+  const identity = Promise.withResolvers<string>();
+  const warn = (event: string, facts: Readonly<Record<string, unknown>>) => log.warn(event, facts);
+  const remote = new RemoteHost({ kind: VOLUME_HOST, address, keyFile, warn });
+  const dial = async (): Promise<void> => remote.dial(client, await identity.promise, commits);
+  const client: VolumeClient = new VolumeClient(() => void outsideTerm(dial), {
+    machine: address.host,
+    admit: (id) => admitHost(rows, id, address.host),
+    onRefused: (reason) => warn('volume-machine-refused', { reason }),
+  });
+  return {
+    client,
+    open(serverIdentity: string): void {
+      identity.resolve(serverIdentity);
+      client.open();
+    },
+  };
+}
+
+/** Returns the identity by which hosts tell this server from others, and from a restored copy of it. */
+export async function identityForHosts({ data, store }: Settings, rows: Rows): Promise<string> {
+  if (store === null) return serverIdentity(`${hostname()}\0${data}`);
+  const { server, log } = await ensureIdentity(rows);
+  return serverIdentity(`${server}\0${log}`);
+}
+
+/** Chooses the volume host, and closes both kinds of client with the front. They connect once `openHosts` is called. */
+export function useHosts(
+  { settings, log, closing, postgres, rows }: OpenFront,
+  hsmHost: HsmHosts,
+  localVolumes: VolumeClient,
+) {
+  const commits = postgres && commitsForHosts(postgres, rows);
+  const remoteVolumes = remoteVolumeHost(settings, rows, commits, log);
+  const volumeHost = remoteVolumes?.client ?? localVolumes;
+  closing.defer(() => hsmHost.close());
+  closing.defer(() => volumeHost.close());
+  return {
+    hsmHost,
+    volumeHost,
+    openHosts(identity: string): void {
+      hsmHost.open(identity, commits);
+      remoteVolumes?.open(identity);
+    },
+  };
+}

@@ -1,0 +1,61 @@
+/** Composes the service behind the operator's socket. */
+
+import { backupStatus } from '../../backup/status.ts';
+import type { Service } from '../../core/call.ts';
+import { startCustody } from '../../operator/custody/start.ts';
+import { operatorSubsystem } from '../../operator/index.ts';
+import type { OperatorParts, ServerFacts } from '../../operator/parts.ts';
+import { operatorService } from '../../operator/service.ts';
+import { lockholmVersion } from '../../platform/files/version.ts';
+import { cloudHsmService, hsmStatus } from '../../services/cloudhsm/index.ts';
+import { kmsService } from '../../services/kms/index.ts';
+import { s3Service } from '../../services/s3/index.ts';
+import type { MonitoredFront } from './monitoring.ts';
+
+/** The URLs of the API and of `--admin-listen`. The first is known once the server listens. */
+type Endpoints = Pick<ServerFacts, 'endpoint' | 'adminEndpoint' | 'region'>;
+
+export async function startOperator(front: MonitoredFront, endpoints: Endpoints): Promise<Service> {
+  const { rows, engine, clock, audit, host, jobs, tree, joined } = front;
+  const server = await serverFacts(front, endpoints);
+  const cloudHsm = await host.use(cloudHsmService);
+  const { keyStores } = await host.use(kmsService);
+  const parts: OperatorParts = {
+    ...{ rows, engine, clock, server, jobs, tree },
+    journal: audit.journal,
+    missingEntries: audit.missingEntries,
+    backup: () => backupStatus(front.backups),
+    clockGuard: front.guard,
+    sealedRules: front.custodians.sealedRules,
+    hsms: () => hsmStatus({ cloudHsm, keyStores, clusterBackups: cloudHsm.clusterBackups }),
+    engines: () => front.watch.states(),
+  };
+  const custody = await startCustody({ ...front, isNode: joined !== undefined }, server);
+  return operatorService(parts, [
+    ...operatorSubsystem.operatorOperations({ ...front, parts, custody }),
+    ...[...host.running, ...front.others].flatMap(({ definition, started }) =>
+      definition.operatorOperations(started),
+    ),
+  ]);
+}
+
+async function serverFacts(front: MonitoredFront, endpoints: Endpoints): Promise<ServerFacts> {
+  const { settings, live, postgres, databaseSpace } = front;
+  const { s3 } = await front.host.use(s3Service);
+  return {
+    ...endpoints,
+    version: lockholmVersion(),
+    // The supervisor's process, because signals must go there.
+    processId: process.ppid,
+    started: front.started,
+    data: settings.data,
+    seal: front.seal,
+    facts: () => live.current.facts,
+    ...(settings.objects !== null && { objectBucket: `${settings.objects} at ${settings.objectsEndpoint}` }),
+    node: front.joined,
+    database: postgres && databaseSpace && { name: postgres.database.name, space: databaseSpace },
+    problems: () => front.monitor.inspect(),
+    diskProblem: () => front.disks.problem ?? s3.disk.problem,
+    throttling: () => front.budget.problem,
+  };
+}

@@ -1,0 +1,59 @@
+/** Builds the pipeline that all listeners share. */
+
+import type { Suspension } from '../../backup/restore/suspension.ts';
+import type { Call } from '../../core/call.ts';
+import { requireAllowedWhileHeld } from '../../log/operations/refused-rows.ts';
+import { addressMatcher, clientOf } from '../../platform/api/http/trusted-proxies.ts';
+import { JournalBudget } from '../../platform/api/journal-budget.ts';
+import { Pipeline } from '../../platform/api/pipeline.ts';
+import { PolicyAuthorizer } from '../../platform/auth/policy-authorizer.ts';
+import { CatchUp } from '../../platform/database/catch-up.ts';
+import { StoreError } from '../../platform/database/contract.ts';
+import { isAlive } from '../../platform/database/nodes.ts';
+import { DatabaseSpace } from '../../platform/database/postgres/space.ts';
+import { journalPath } from '../../platform/files/data-files.ts';
+import { freeSpace } from '../../platform/files/disk-space.ts';
+import type { JoinedFront, JoinedNode } from './node.ts';
+
+/** `authorizer` and `catchUp` are also needed by services, and `freeSpace` measures what is left for the journal. */
+export function openPipeline(front: JoinedFront, suspension: Suspension) {
+  const { settings, live, log, clock, closing, postgres, rows, events, commits, freshRows, joined } = front;
+  const authorizer = suspension.guard(new PolicyAuthorizer(rows));
+  const databaseSpace =
+    postgres && closing.use(new DatabaseSpace(postgres.database, () => live.current.storeSize));
+  const measure = () => databaseSpace?.free ?? freeSpace(journalPath(settings.data));
+  const budget = new JournalBudget({
+    bytesPerDay: () => live.current.journalBudget,
+    // Each node sees only its part of a flood, so it counts only its part of the space.
+    freeBytes: () => measure().bytes / countNodes(joined),
+    clock,
+    log,
+  });
+  const catchUp = postgres && closing.adopt(new CatchUp(rows, log), (open) => open.stop());
+  const pipeline = new Pipeline({
+    catchUp: catchUp?.run,
+    ...events,
+    budget,
+    rows,
+    authorizer,
+    log,
+    beforeResolve(call) {
+      if (freshRows.mode === 'held') requireAllowedWhileHeld(call);
+      return (joined && requireRightClock(call, joined)) ?? suspension.check(call);
+    },
+    beforeAnswer: commits.beforeAnswer,
+    clientOf: clientOf(addressMatcher(settings.trustedProxies)),
+  });
+  return { pipeline, authorizer, budget, catchUp, databaseSpace, freeSpace: measure };
+}
+
+function countNodes(joined: JoinedNode | undefined): number {
+  const roster = joined?.election.roster;
+  return roster?.nodes.filter(({ value }) => isAlive(value, roster.time)).length || 1;
+}
+
+/** A node with a wrong clock would honour expired sessions and end retentions early. The operator can still ask it. */
+function requireRightClock({ caller }: Pick<Call, 'caller'>, { election }: JoinedNode): undefined {
+  const problem = election.clockProblem;
+  if (problem !== undefined && caller.type !== 'Operator') throw new StoreError('unavailable', problem);
+}

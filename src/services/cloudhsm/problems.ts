@@ -1,0 +1,62 @@
+/** The problems of HSMs, their clusters and their devices. */
+
+import { DAY_MS } from '../../core/clock.ts';
+import type { Problems } from '../../platform/service/problems.ts';
+import { idsWhere, listed } from '../../platform/service/problems.ts';
+import type { HsmInventory } from './operator/hsm-inventory.ts';
+import { hsmInventory } from './operator/hsm-inventory.ts';
+import type { startCloudHsm } from './start.ts';
+
+const CERTIFICATE_NOTICE_MS = 90 * DAY_MS;
+
+export const cloudHsmProblems: Problems<Awaited<ReturnType<typeof startCloudHsm>>, HsmInventory> = {
+  read: hsmInventory,
+  kinds: {
+    HsmTampered: {
+      level: 'degraded',
+      minutes: 0,
+      summary: 'The files of an HSM were altered or rolled back, and it halted or erased itself.',
+      advice:
+        'Treat it as an intrusion until you find another cause, such as a failing disk. Copy its folder under `hsm/` ' +
+        'as evidence, and inform the tenant. Once the machine is trusted again, the tenant deletes the HSM and creates another.',
+      detect: ({ reconciler }) => listed(reconciler.tampered),
+    },
+    ClusterUnavailable: {
+      level: 'degraded',
+      minutes: 2,
+      summary: 'An HSM cluster is locked or does not run, so KMS keys in it cannot be used.',
+      advice:
+        '`lockholm status` shows the state of each HSM and the command that fixes it. ' +
+        'After a restart, attended HSMs need the unlock code of their tenant.',
+      detect: ({ reconciler }) => listed(reconciler.degraded),
+    },
+    DeviceUnusable: {
+      level: 'critical',
+      minutes: 2,
+      summary:
+        'The device of an HSM cluster is absent, fails or has no valid PIN, so its keys cannot be used.',
+      advice:
+        '`lockholm status` shows the cause, and `lockholm hsm device check` probes the device. Calls resume automatically ' +
+        'once it works. After its PIN has changed, the tenant runs `lockholm hsm device login`.',
+      detect: (_, inventory) => idsWhere(inventory?.devices, ({ state }) => state === 'unusable'),
+    },
+    HsmUnavailable: {
+      level: 'warning',
+      minutes: 10,
+      summary: 'An HSM is locked, halted, erased, unreachable, out of disk space or without its device.',
+      advice:
+        'Its cluster works as long as another HSM is active. `lockholm status` shows the cause and the command that fixes it.',
+      detect: (_, inventory) => idsWhere(inventory?.hsms, ({ isFaulty }) => isFaulty),
+    },
+    ClusterCertificateExpiring: {
+      level: 'warning',
+      minutes: 10,
+      summary: 'The certificate of an HSM cluster, or of its CA, expires within 90 days.',
+      advice:
+        'Inform the tenant now. After that date, clients and key stores refuse to connect to the cluster. ' +
+        'Its certificate cannot be replaced, so the tenant must re-encrypt its data under keys of a new cluster first.',
+      detect: ({ clock }, inventory) =>
+        idsWhere(inventory?.clusters, ({ expires }) => expires - clock.now() < CERTIFICATE_NOTICE_MS),
+    },
+  },
+};

@@ -1,0 +1,36 @@
+/** The problems of custom key stores. */
+
+import type { Problems } from '../../platform/service/problems.ts';
+import { idsWhere } from '../../platform/service/problems.ts';
+import type { startKms } from './start.ts';
+
+type StartedKms = Awaited<ReturnType<typeof startKms>>;
+type KeyStoreStates = readonly { readonly id: string; readonly state: string }[];
+
+export const kmsProblems: Problems<StartedKms, KeyStoreStates> = {
+  read: async ({ keyStores }) =>
+    [
+      ...(await Array.fromAsync(keyStores.everywhere(), ({ value }) => value)),
+      ...(await keyStores.allExternal()),
+    ].map(({ id, state }) => ({ id, state })),
+  kinds: {
+    KeyStoreUnusable: {
+      level: 'critical',
+      minutes: 5,
+      summary: 'A custom key store has failed to connect, so its keys cannot be used.',
+      advice:
+        '`lockholm status` shows the error code. The tenant disconnects the store, follows docs/use/custom-key-store.md ' +
+        'or external-key-store.md for that code, and connects it again.',
+      detect: (_, stores) => idsWhere(stores, ({ state }) => state === 'FAILED'),
+    },
+    ExternalKeyStoreFailing: {
+      level: 'warning',
+      minutes: 5,
+      summary: 'The latest call to the proxy of a connected external key store has failed.',
+      advice:
+        'The log has the endpoint and the cause. Check the network and `xks-allow-list`, and tell the tenant, who runs the proxy.',
+      detect: ({ proxies }, stores) =>
+        idsWhere(stores, ({ id, state }) => state === 'CONNECTED' && proxies.outcomes.isFailing(id)),
+    },
+  },
+};

@@ -1,0 +1,39 @@
+/** The problems of the disk or bucket that has the content of objects. */
+
+import type { Problems } from '../../platform/service/problems.ts';
+import type { startS3 } from './start.ts';
+
+export const s3Problems: Problems<Awaited<ReturnType<typeof startS3>>, undefined> = {
+  read: async () => undefined,
+  kinds: {
+    UploadsRefused: {
+      level: 'critical',
+      minutes: 1,
+      summary: 'The disk has no space left for S3 uploads.',
+      advice:
+        'Enlarge the disk, or have tenants delete objects. `lockholm storage usage` shows which accounts use the space, ' +
+        'and `lockholm storage limit` limits them.',
+      detect: ({ s3 }) => s3.disk.problem,
+    },
+    ObjectBucketFailing: {
+      level: 'critical',
+      minutes: 2,
+      summary: 'The bucket that has the content of objects does not answer, or refuses requests.',
+      advice:
+        'S3 answers 503 when it needs content; the other services are not affected. Check the store, the network and the ' +
+        'file in `--objects-credentials`. The server resumes automatically.',
+      // The upkeep needs the database too, and the bucket must not be blamed for its outage.
+      detect: ({ upkeep, peers }) => (peers?.isDatabaseDown() ? undefined : upkeep?.failure),
+    },
+    ObjectBucketDisputed: {
+      level: 'warning',
+      minutes: 5,
+      summary:
+        'Nothing is deleted from the bucket, because another copy of this server may need its content.',
+      advice:
+        'The data folder was copied or moved, the machine was rebooted, or the marker in the bucket has changed. Reads ' +
+        'and writes are not affected. If no other copy will ever run again, run `lockholm storage claim` on this server.',
+      detect: ({ upkeep }) => upkeep?.dispute,
+    },
+  },
+};
