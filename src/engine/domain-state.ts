@@ -11,9 +11,11 @@
  * A record is u16 tag, u32 length, value. Unknown tags are refused, because skipping the records of a newer version
  * would lose them when the state is next written.
  */
-import { createSecretKey, type KeyObject, randomBytes } from 'node:crypto';
+
+import { createSecretKey, type KeyObject } from 'node:crypto';
 import { GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../core/gcm.ts';
 import { derive, kdfLabel } from '../core/kdf.ts';
+import { KEY_SIZE, newSecret } from './key-handle.ts';
 
 export interface DomainKey {
   readonly id: number;
@@ -56,7 +58,6 @@ export interface DomainState {
 const MAGIC = Buffer.from('LHDS');
 const VERSION = 1;
 const HEADER_SIZE = 25;
-const KEY_SIZE = 32;
 const DOMAIN_KEY_SIZE = 4 + 8 + KEY_SIZE;
 const SESSION_KEY_SIZE = 8 + 8 + KEY_SIZE;
 const MAX_SESSION_KEYS = 2;
@@ -75,14 +76,6 @@ const tags = {
 } as const;
 const sealLabel = kdfLabel('lockholm/domain-state/1', 0);
 const NO_CONTEXT = Buffer.alloc(0);
-
-/** Generates a random 256-bit key. */
-export const newSecret = (): KeyObject => {
-  const raw = randomBytes(KEY_SIZE);
-  const key = createSecretKey(raw);
-  raw.fill(0);
-  return key;
-};
 
 /** Creates the state of epoch 1, with fresh keys. `created` is in milliseconds since the Unix epoch. */
 export function newDomainState(created: number, isDev: boolean): DomainState {

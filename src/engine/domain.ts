@@ -4,11 +4,11 @@ import { GCM_NONCE_SIZE } from '../core/gcm.ts';
 import {
   type DomainState,
   newDomainState,
-  newSecret,
   openDomainState,
   type SessionKey,
   sealDomainState,
 } from './domain-state.ts';
+import { newSecret } from './key-handle.ts';
 import { EngineError } from './protocol/messages.ts';
 
 export interface Proposal {

@@ -5,9 +5,10 @@
 import type { KeyObject } from 'node:crypto';
 import { LruCache, MIB } from '../core/lru-cache.ts';
 import type { DomainState } from './domain-state.ts';
+import { keyHandle } from './key-handle.ts';
 import type { Binding } from './protocol/binding.ts';
 import { domainKeyOf } from './protocol/token-header.ts';
-import { keyHandle, openToken, readBinding, wrongToken } from './tokens.ts';
+import { openToken, readBinding, wrongToken } from './tokens.ts';
 
 export interface OpenedToken {
   readonly token: Buffer;

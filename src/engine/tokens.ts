@@ -8,7 +8,6 @@
  *   n   AES-256-GCM of the secret, AAD = the 6 bytes before the nonce, then the encoded binding
  *   16  tag
  */
-import { createSecretKey, type KeyObject } from 'node:crypto';
 import { GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../core/gcm.ts';
 import type { DomainKey, DomainState } from './domain-state.ts';
 import { type Binding, decodeBinding, type TokenKind, tokenKinds } from './protocol/binding.ts';
@@ -69,13 +68,6 @@ export function readBinding(encoded: Uint8Array): Binding {
   } catch {
     throw wrongToken();
   }
-}
-
-/** Copies raw bytes into a KeyObject and erases them. */
-export function keyHandle(raw: Buffer): KeyObject {
-  const key = createSecretKey(raw);
-  raw.fill(0);
-  return key;
 }
 
 /** The header has a fixed size, so the concatenation is unambiguous. */

@@ -4,7 +4,7 @@
  */
 import { closeSync, constants, existsSync, fstatSync, mkdirSync, openSync, rmSync, writeSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { syncFolder } from '../engine/seal/file.ts';
+import { syncFolder } from '../engine/seal/sync-folder.ts';
 
 /** Returns the folder that contains one subfolder of four files for each HSM. */
 export const hsmsPath = (data: string): string => join(data, 'hsm');

@@ -8,7 +8,7 @@ import { refuseEarlierFolder } from '../convert/earlier-folder.ts';
 import { assertDefined } from '../core/ids.ts';
 import type { JsonObject } from '../core/json.ts';
 import { programFile } from '../core/program-file.ts';
-import { SealError } from '../engine/seal/file.ts';
+import { SealError } from '../engine/seal/error.ts';
 import { hsmsPath } from '../hsm-host/files.ts';
 import { readPresharedKey } from '../hsm-host/preshared-key.ts';
 import { authorityPath } from '../operator/tls/authority-files.ts';

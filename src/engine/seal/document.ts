@@ -3,7 +3,7 @@ import { createHash, createSecretKey, type KeyObject, randomBytes } from 'node:c
 import { canonicalJson } from '../../core/canonical-json.ts';
 import { FIXED_NONCE, gcmEncrypt, gcmOpen } from '../../core/gcm.ts';
 import { derive, kdfLabel, type Label } from '../../core/kdf.ts';
-import { keyHandle } from '../tokens.ts';
+import { keyHandle } from '../key-handle.ts';
 
 /** Binary members are base64, and times are milliseconds since the epoch. */
 interface Wrapped {

@@ -1,4 +1,5 @@
 /** Creates, reads and replaces the seal file. */
+
 import { hash, randomBytes } from 'node:crypto';
 import {
   accessSync,
@@ -6,7 +7,6 @@ import {
   constants,
   existsSync,
   fstatSync,
-  fsyncSync,
   linkSync,
   lstatSync,
   openSync,
@@ -18,8 +18,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname } from 'node:path';
-import { CodedError } from '../../core/errors.ts';
-import { keyHandle } from '../tokens.ts';
+import { keyHandle } from '../key-handle.ts';
 import {
   closeSeal,
   newFileSlot,
@@ -29,26 +28,9 @@ import {
   type SealKeys,
   type Slot,
 } from './document.ts';
+import { SealError } from './error.ts';
 import { encodeSeal, parseSeal, ROOT_KEY_SIZE } from './format.ts';
-
-/**
- * `exists`: it would be overwritten. `missing`, `torn`, `format`: no usable seal. `permissions`: other users can read,
- * write or replace it. `unavailable`: a system call or a slot's program failed. `refused`: a share, a key or a
- * change is wrong. Messages say what to do next.
- */
-export type SealErrorCode =
-  | 'exists'
-  | 'missing'
-  | 'torn'
-  | 'format'
-  | 'permissions'
-  | 'unavailable'
-  | 'refused';
-
-/** The seal cannot be created or used. The message is written for the operator. */
-export class SealError extends CodedError<SealErrorCode> {
-  override readonly name = 'SealError';
-}
+import { syncFolder } from './sync-folder.ts';
 
 const OTHERS = 0o077;
 const OTHERS_WRITE = 0o022;
@@ -181,16 +163,6 @@ function writeSeal(
     throw unavailable(path, error);
   } finally {
     if (typeof content !== 'string') content.fill(0);
-  }
-}
-
-/** Makes the names in a folder durable. */
-export function syncFolder(path: string): void {
-  const fd = openSync(path, constants.O_RDONLY);
-  try {
-    fsyncSync(fd);
-  } finally {
-    closeSync(fd);
   }
 }
 

@@ -5,7 +5,7 @@
  */
 import { createHash } from 'node:crypto';
 import { derive, kdfLabel } from '../../core/kdf.ts';
-import { keyHandle } from '../tokens.ts';
+import { keyHandle } from '../key-handle.ts';
 import type { SealKeys } from './document.ts';
 
 const label = kdfLabel('lockholm/hsm-host-secret/1', 32);

@@ -4,7 +4,7 @@ import { encryptToRecipient } from '../../core/age.ts';
 import { assertDefined } from '../../core/ids.ts';
 import { NOT_A_SHARE, SHARE_LINE } from '../../core/share-line.ts';
 import { type Custodian, newSalt, type QuorumSlot, type Slot, wrapRoot } from './document.ts';
-import { SealError } from './file.ts';
+import { SealError } from './error.ts';
 
 const library = () => import('shamir-secret-sharing');
 

@@ -1,6 +1,6 @@
 /** The root keys as the supervisor writes them into an engine's pipe: the current one, then the former one if any. */
 import { readSync } from 'node:fs';
-import { newSecret } from '../domain-state.ts';
+import { newSecret } from '../key-handle.ts';
 import type { SealKeys } from './document.ts';
 import { ROOT_KEY_SIZE } from './format.ts';
 

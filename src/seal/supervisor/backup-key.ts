@@ -1,7 +1,7 @@
 /** Opens the seal for a command that reads a backup in a bucket, where no server is running. */
 import { dirname } from 'node:path';
 import { assertDefined } from '../../core/ids.ts';
-import { SealError } from '../../engine/seal/file.ts';
+import { SealError } from '../../engine/seal/error.ts';
 import type { Settings } from '../../settings/settings.ts';
 import { type BackupKey, type SealState, slotInWords } from '../state.ts';
 import { ServerSeal } from './server-seal.ts';

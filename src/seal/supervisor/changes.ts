@@ -12,7 +12,8 @@ import {
   type Slot,
   wrapRoot,
 } from '../../engine/seal/document.ts';
-import { requireOpened, SealError } from '../../engine/seal/file.ts';
+import { SealError } from '../../engine/seal/error.ts';
+import { requireOpened } from '../../engine/seal/file.ts';
 import { newQuorumSlot } from '../../engine/seal/quorum.ts';
 import { newSealKeys } from '../../engine/seal/root-keys.ts';
 import type { NewSlot, SealChange } from '../state.ts';

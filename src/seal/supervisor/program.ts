@@ -6,7 +6,7 @@ import type { Readable } from 'node:stream';
 import { printable } from '../../core/printable.ts';
 import { programFile } from '../../core/program-file.ts';
 import type { ProgramSlot } from '../../engine/seal/document.ts';
-import { SealError } from '../../engine/seal/file.ts';
+import { SealError } from '../../engine/seal/error.ts';
 import type { Settings } from '../../settings/settings.ts';
 
 export type SealSettings = Pick<Settings, 'data' | 'sealCommand' | 'sealPkcs11'>;

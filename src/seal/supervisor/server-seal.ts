@@ -13,6 +13,7 @@ import {
   type SealKeys,
   type Slot,
 } from '../../engine/seal/document.ts';
+import { SealError } from '../../engine/seal/error.ts';
 import {
   type LoadedSeal,
   loadSeal,
@@ -20,7 +21,6 @@ import {
   replaceSealFile,
   requireOpened,
   requireReplaceable,
-  SealError,
 } from '../../engine/seal/file.ts';
 import { dropFormerRoot } from '../../engine/seal/host-secret.ts';
 import { ShareCollector } from '../../engine/seal/quorum.ts';

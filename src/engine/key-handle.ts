@@ -1,0 +1,15 @@
+/** Keeps secret keys in KeyObjects, and erases their raw bytes. */
+import { createSecretKey, type KeyObject, randomBytes } from 'node:crypto';
+
+/** The size in bytes of a domain, row, session or root key. */
+export const KEY_SIZE = 32;
+
+/** Copies raw bytes into a KeyObject and erases them. */
+export function keyHandle(raw: Buffer): KeyObject {
+  const key = createSecretKey(raw);
+  raw.fill(0);
+  return key;
+}
+
+/** Generates a random 256-bit key. */
+export const newSecret = (): KeyObject => keyHandle(randomBytes(KEY_SIZE));
