@@ -9,14 +9,23 @@ import { Failure, inRoot, main, pinnedNode, run } from './project.mjs';
  * The files that generators and their formatter read, and the folders that they write to. A generator finds the
  * clone by its own path.
  */
-const parts = ['package.json', 'biome.json', '.gitignore', 'src', 'tools', 'docs', 'schemas'];
+const parts = [
+  'package.json',
+  'biome.json',
+  '.gitignore',
+  'ARCHITECTURE.md',
+  'src',
+  'tools',
+  'docs',
+  'schemas',
+];
 
 const generators = (root) =>
   readdirSync(join(root, 'tools')).filter((name) => /^generate-.*\.ts$/.test(name));
 
 export const generate = async (root = inRoot()) => {
-  // The other generators import the services, which import their shapes.
-  const rank = (name) => (name === 'generate-shapes.ts' ? 0 : 1);
+  // The other generators import the services, which import their shapes. The last one counts the lines of src/.
+  const rank = (name) => ({ 'generate-shapes.ts': 0, 'generate-architecture.ts': 2 })[name] ?? 1;
   for (const name of generators(root).sort((a, b) => rank(a) - rank(b))) {
     const { code, output } = await run(pinnedNode, [join(root, 'tools', name)], { capture: true });
     if (code !== 0) throw new Failure(`tools/${name} failed:\n${output}`);

@@ -1,0 +1,67 @@
+/** The files and packages that a program can load at run time. Imports of types alone do not count. */
+import { readFileSync } from 'node:fs';
+import { isBuiltin } from 'node:module';
+import { join, posix } from 'node:path';
+import { parseSync } from 'rolldown/utils';
+
+interface ParsedFile {
+  readonly lines: number;
+  /** Paths in src/, and names of packages. */
+  readonly always: readonly string[];
+  /** Those that `import()` names. */
+  readonly onDemand: readonly string[];
+}
+
+export interface Loaded {
+  /** The number of lines of each TypeScript file, by its path in src/. */
+  readonly files: ReadonlyMap<string, number>;
+  readonly packages: readonly string[];
+}
+
+const SOURCE = join(import.meta.dirname, '..', '..', 'src');
+const parsed = new Map<string, ParsedFile>();
+
+export const parseFile = (path: string): ParsedFile =>
+  parsed.getOrInsertComputed(path, () => parseSource(path, readFileSync(join(SOURCE, path), 'utf8')));
+
+/** Throws if the name in an `import()` is computed, because the map would miss that file. */
+export function parseSource(path: string, text: string): ParsedFile {
+  const { staticImports, staticExports, dynamicImports } = parseSync(path, text).module;
+  // `import { type A }` still loads the module. Only `import type { A }` is erased.
+  const isKept = ({ start }: { readonly start: number }) =>
+    !/^(?:import|export) type\b/.test(text.slice(start, start + 12));
+  const always = [
+    ...staticImports.filter(isKept).map(({ moduleRequest }) => moduleRequest.value),
+    ...staticExports
+      .filter(isKept)
+      .flatMap(({ entries }) => entries.flatMap(({ moduleRequest }) => moduleRequest?.value ?? [])),
+  ];
+  const onDemand = dynamicImports.map(({ moduleRequest: { start, end } }) => {
+    const literal = /^'([^']+)'$/.exec(text.slice(start, end))?.[1];
+    if (literal === undefined) throw new Error(`${path} imports a computed name: ${text.slice(start, end)}`);
+    return literal;
+  });
+  const resolve = (names: readonly string[]) =>
+    names
+      .filter((name) => !isBuiltin(name))
+      .map((name) => (name.startsWith('.') ? posix.join(posix.dirname(path), name) : packageOf(name)));
+  return { lines: text.split('\n').length - 1, always: resolve(always), onDemand: resolve(onDemand) };
+}
+
+const packageOf = (name: string): string => name.split('/', name.startsWith('@') ? 2 : 1).join('/');
+
+/**
+ * Follows all imports from these files. `main.ts` is the entry of several processes, and chooses between them with
+ * `import()`, so its imports on demand count only if they are among the entries.
+ */
+export function loadedFrom(entries: readonly string[]): Loaded {
+  const found = new Set(entries);
+  const files = new Map<string, number>();
+  for (const path of found) {
+    if (!path.endsWith('.ts')) continue;
+    const { lines, always, onDemand } = parseFile(path);
+    files.set(path, lines);
+    for (const next of path === 'main.ts' ? always : [...always, ...onDemand]) found.add(next);
+  }
+  return { files, packages: [...found].filter((name) => !/\.(?:ts|json)$/.test(name)).sort() };
+}

@@ -1,0 +1,122 @@
+/** Lockholm's processes, with the secrets that each can see. ARCHITECTURE.md shows this table, and test/house/ checks it. */
+import { parseFile } from './imports.ts';
+
+/** The files in src/ without which a secret cannot be opened by Lockholm's own code. */
+export const sensitiveCode = {
+  tokens: 'engine/tokens.ts',
+  'the seal': 'engine/seal/document.ts',
+  'HSM files': 'hsm/files/store.ts',
+  'PKCS#11 modules': 'pkcs11/module.ts',
+  'S3 objects': 'services/s3/envelope/object-key.ts',
+  volumes: 'volume-host/store/cipher.ts',
+  'backups in a bucket': 'backup/repository/cipher.ts',
+} as const;
+
+export interface Process {
+  readonly name: string;
+  /** The files in src/ that it starts from, including those of its threads. */
+  readonly entries: readonly string[];
+  /** What it has in clear while it works as designed. */
+  readonly secrets: string;
+  /** The sensitive code that it can load. Extending this list moves a trust boundary. */
+  readonly opens: readonly (keyof typeof sensitiveCode)[];
+}
+
+export const processes: readonly Process[] = [
+  {
+    name: 'supervisor (`lockholm serve`)',
+    entries: ['main.ts', 'cli/serve.ts', 'server/serve.ts', 'server/temporary-folder.ts'],
+    secrets:
+      'The root key and what is derived from it: the host secrets of HSMs and the backup key. The keys of slots, the shares of custodians, ' +
+      'the settings, the pre-shared keys of hosts, and the secrets in init files. It loads the services to check those files.',
+    opens: ['the seal', 'S3 objects'],
+  },
+  {
+    name: 'front, with its threads',
+    entries: ['server/front.ts', 'platform/database/sqlite/worker.ts', 'services/s3/content/body-worker.ts'],
+    secrets:
+      'Everything in requests and responses: plaintext, data keys, SSE-C keys, new access keys and session secrets. The keys of objects, buckets and ' +
+      'volumes in use, and the signing keys of the day. The credentials of key stores, the database and buckets. TLS keys, the backup key, and the ' +
+      'pre-shared keys of hosts and attachments. It has no stored key material, but can have an engine use any of it.',
+    opens: ['S3 objects', 'volumes'],
+  },
+  {
+    name: 'two engines, sandboxed',
+    entries: ['engine/main.ts'],
+    secrets:
+      'The root key; the domain, row, session and log keys; and everything in a *token*: key material, access key secrets and the credentials of ' +
+      'key stores. The plaintext and data keys of their calls.',
+    opens: ['tokens'],
+  },
+  {
+    name: 'HSM host',
+    entries: ['hsm-host/main.ts'],
+    secrets:
+      'The pre-shared keys for [connections between hosts](docs/decisions/hsm-hosts.md). It has the encrypted files and backups of HSMs. It passes ' +
+      'on the sockets of clients and of host secrets without reading them, though it could.',
+    opens: [],
+  },
+  {
+    name: 'each HSM, sandboxed',
+    entries: ['hsm/main.ts'],
+    secrets:
+      "One cluster's keys, the passwords of its users, its storage key and host secret, the PIN of its device, and the data of its calls.",
+    opens: ['HSM files'],
+  },
+  {
+    name: 'broker',
+    entries: ['hsm-host/broker/main.ts'],
+    secrets:
+      "The PIN of one cluster's [device](docs/decisions/devices.md), and the data of its calls. The vendor's native module runs in it.",
+    opens: ['PKCS#11 modules'],
+  },
+  {
+    name: 'program of a PKCS#11 seal slot',
+    entries: ['seal/supervisor/device-main.ts'],
+    secrets:
+      "The PIN, the supervisor's environment, and the slot's key, which opens the seal. The vendor's native module runs in it.",
+    opens: ['PKCS#11 modules'],
+  },
+  {
+    name: 'volume host',
+    entries: ['volume-host/main.ts'],
+    secrets:
+      'The data keys and plaintext of attached volumes, and of snapshots that it reads, writes or copies. The pre-shared keys of attachments.',
+    opens: ['volumes'],
+  },
+  {
+    name: 'process of a backup repository',
+    entries: ['backup/repository/main.ts'],
+    secrets:
+      "For a bucket, the backup key and the bucket's credentials. It reads and writes rows and the journal; tokens, objects and the blocks of encrypted volumes stay encrypted.",
+    opens: ['backups in a bucket'],
+  },
+  {
+    name: '`lockholm hsm-host`',
+    entries: ['main.ts', 'cli/hsm-host.ts', 'server/serve-hsms.ts'],
+    secrets:
+      "The seal of its own machine, the host secrets of that machine's HSMs, and the pre-shared key of its server. It starts an HSM host.",
+    opens: ['the seal'],
+  },
+  {
+    name: '`lockholm volume-host`',
+    entries: ['main.ts', 'cli/volume-host.ts', 'server/serve-volumes.ts'],
+    secrets:
+      'The pre-shared key of [its nodes](docs/decisions/volume-host.md). It starts a volume host and relays their calls to it, with data keys and blocks in clear.',
+    opens: [],
+  },
+  {
+    name: 'bridge (`lockholm hsm pkcs11`)',
+    entries: ['main.ts', 'cli/hsm.ts'],
+    secrets: 'The passwords of HSM users, and everything that PKCS#11 applications send and receive.',
+    opens: [],
+  },
+  {
+    name: 'all other commands together',
+    entries: ['main.ts', ...parseFile('main.ts').onDemand.filter((path) => !path.startsWith('server/'))],
+    secrets:
+      'What their user gives or receives: access keys, HSM passwords, unlock codes, shares, key material to import, and the blocks of a connected ' +
+      'volume. `seal create`, and `backup` with a repository in a bucket, have the root key. `backup restore` and `upgrade` open the database.',
+    opens: ['the seal', 'S3 objects', 'volumes', 'backups in a bucket'],
+  },
+];
