@@ -16,7 +16,7 @@ import { DAY_MS } from '../../src/core/clock.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import { type BackupRecord, hsmBackupTable } from '../../src/services/cloudhsm/backup.ts';
 import { event } from '../audit/sample.ts';
-import { setUp } from './fixture.ts';
+import { FIRST_BYTES, setUp } from './fixture.ts';
 
 const SEGMENT = copyName('journal/000000000000.log');
 
@@ -186,7 +186,7 @@ test('a point can write only files of the journal', async (t) => {
 
 test('a range of the wrong size counts as missing', async (t) => {
   const { change, save, folder, forgeArchive, restore } = await withPoints(t, 0);
-  await change({ range: { at: 0, size: 2 } });
+  await change(FIRST_BYTES);
   await save();
   await forgeArchive((await folder.list('ranges'))[0] ?? '', ['range', 'notes/1', 0]);
   assert.equal((await restore()).losses.length, 1);

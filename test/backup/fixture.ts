@@ -12,6 +12,7 @@ import { PointWriter } from '../../src/backup/write/point-writer.ts';
 import { Pruner } from '../../src/backup/write/prune.ts';
 import { readHead } from '../../src/backup/write/session.ts';
 import { type BackupSource, cutFiles } from '../../src/backup/write/source.ts';
+import { Gmac } from '../../src/core/gcm.ts';
 import { openJournal } from '../../src/platform/audit/journal/journal.ts';
 import { readJournalFiles } from '../../src/platform/audit/journal/read-files.ts';
 import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
@@ -23,6 +24,9 @@ const notes = defineTable<Partial<FileRef> & { path: string }>({
   ...untypedTable('note'),
   files: { of: (ref) => [{ range: 'whole', isList: false, ...ref }] },
 });
+
+/** A range that every note has. */
+export const FIRST_BYTES = { range: { at: 0, size: 2 }, gmac: new Gmac().update(Buffer.from('no')).digest() };
 
 export async function setUp(t: TestContext) {
   const data = await temporaryFolder(t);

@@ -12,7 +12,7 @@ import { listSnapshots } from '../../src/backup/write/prune.ts';
 import { openSession } from '../../src/backup/write/session.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import { row } from '../database/fixtures.ts';
-import { setUp } from './fixture.ts';
+import { FIRST_BYTES, setUp } from './fixture.ts';
 
 const SEGMENT = copyName('journal/000000000000.log');
 const RETURNING = 'notes/1';
@@ -140,7 +140,7 @@ for (const isLostAtFirst of [false, true])
   test(`the ranges of an interrupted attempt stay, ${isLostAtFirst ? 'and what they lack is reported' : 'and are used'}`, async (t) => {
     const { change, open, folder, source } = await setUp(t);
     await (await open()).save(true);
-    await change({ range: { at: 0, size: 2 } });
+    await change(FIRST_BYTES);
     const [note, away] = [join(source.data, RETURNING), join(source.data, 'away')];
     if (isLostAtFirst) await rename(note, away);
     const { leader, frozen } = await freezeAtPublishing({ open, folder }, 'content/');

@@ -3,6 +3,11 @@ import assert from 'node:assert/strict';
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { ArchiveWriter } from '../../src/backup/repository/archive.ts';
+import { folderRepository } from '../../src/backup/repository/folder.ts';
+import { pointName } from '../../src/backup/repository/repository.ts';
+import { planRestore } from '../../src/backup/restore/plan.ts';
+import { restoreBackup } from '../../src/backup/restore/restore.ts';
 import { refuseEarlierFolder } from '../../src/convert/earlier-folder.ts';
 import { markSearched, newStoreMark, refuseEarlierRows } from '../../src/convert/earlier-rows.ts';
 import { EarlierFormError, earlierFormMessage } from '../../src/core/earlier-form.ts';
@@ -62,6 +67,20 @@ test('a backup of commit 0e84af8, or of a folder that it began, is not restored'
       '--json',
     ]);
   await expectRefusal(path(''), `the backup ${path('backup')}`, ['backup', 'verify', path('backup')]);
+});
+
+test('a point of an earlier schema is not restored', async (t) => {
+  const path = await unpackVector(t, 'backup-repository');
+  const repository = folderRepository(path('backup'));
+  const { summary, hash } = (await planRestore(repository)).target;
+  const point = { ...summary, number: summary.number + 1, previous: hash, hasChanges: true, schema: 8 };
+  await new ArchiveWriter(repository, pointName(point.number)).publish(point, {
+    authenticate: async () => [Buffer.alloc(33)],
+  });
+  await assert.rejects(
+    restoreBackup({ backup: path('backup'), data: path('new'), tables: [] }),
+    EarlierFormError,
+  );
 });
 
 test('the store itself refuses an earlier schema', async (t) => {

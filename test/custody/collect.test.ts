@@ -231,9 +231,7 @@ test("a crypto user appears in the report of a key store's key, but cannot read 
 
 const holders = [{ place: 'hsm:cluster-1', under: 'hsm-key' }] as const;
 const fromHsm = (lineage: string, time: number) => ({
-  clusterId: 'cluster-1',
-  hsmId: 'hsm-1',
-  handle: '0000000000000001',
+  ...{ clusterId: 'cluster-1', hsmId: 'hsm-1', handle: '0000000000000001' },
   lineage,
   time,
 });

@@ -13,6 +13,7 @@ import { commitsForHosts } from '../../src/log/host-commits.ts';
 import { parsePostgresUrl } from '../../src/platform/database/postgres/address.ts';
 import { openPostgresStore } from '../../src/platform/database/postgres/store.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
+import { lockholm } from '../support/command-line.ts';
 import { reservePorts } from '../support/free-address.ts';
 import { POSTGRES_PASSWORD, sql, startPostgres, unprivileged, waitForDatabase } from '../support/postgres.ts';
 import { postgresFolder, requirePrograms } from '../support/programs.ts';
@@ -224,6 +225,16 @@ test('a node neither reads nor writes under another schema', async (t) => {
   await assert.rejects(reader.position(), isCode('newer-schema'));
   await assert.rejects(writer.commit({ put: [row('a')] }), isCode('newer-schema'));
   await assert.rejects(open(t, url), isCode('newer-schema'));
+});
+
+test('a database of an earlier schema is neither opened nor upgraded', async (t) => {
+  const url = await postgres.createDatabase();
+  await open(t, url);
+  await sql(url, 'UPDATE lockholm.head SET schema = 8');
+  await assert.rejects(open(t, url), isCode('earlier-schema'));
+  const { code, stderr } = await lockholm(['upgrade', '--store', url]);
+  assert.equal(code, 1);
+  assert.match(stderr, /commit 3af76ff0/);
 });
 
 test('a commit that gets the error of a full disk reports it, and writes nothing', async (t) => {

@@ -90,7 +90,7 @@ export interface FileRef {
   readonly generation?: string;
   /** The least and most bytes that the whole content can have. A backup takes no others from a bucket. */
   readonly sizes?: { readonly min: number; readonly max: number };
-  /** The content's `Gmac`. A backup takes no bytes that differ from it, or from `sha256`. */
+  /** The content's `Gmac`, which a range MUST have. A backup takes no bytes that differ from it, or from `sha256`. */
   readonly gmac?: string;
   /** Whether the content names more files, which the service's `content.listedFiles` returns. */
   readonly isList: boolean;
