@@ -15,12 +15,18 @@ import { backupProblems } from './problems.ts';
 import { backupTable } from './record.ts';
 import { captureTable } from './volumes/capture.ts';
 
+const operatorOperations = (parts: WatchedBackup) =>
+  [createBackup, describeBackup, listBackups, deleteBackup, pruneBackup, promoteServer, resumeAccount].map(
+    (operation) => operation(parts),
+  );
+
+declare module '../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof operatorOperations> {}
+}
+
 export const backupSubsystem: Subsystem<WatchedBackup> = {
   tables: [backupTable, captureTable, backedUpPoolTable, progressTable, unsavedKeyTable, segmentTable],
   problems: backupProblems,
   jobs: () => ({}),
-  operatorOperations: (parts) =>
-    [createBackup, describeBackup, listBackups, deleteBackup, pruneBackup, promoteServer, resumeAccount].map(
-      (operation) => operation(parts),
-    ),
+  operatorOperations,
 };

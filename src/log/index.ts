@@ -11,14 +11,20 @@ import type { WatchedLog } from './problems.ts';
 import { logProblems } from './problems.ts';
 import { INDEX_JOB, indexJob } from './rebuild-indexes.ts';
 
+const operatorOperations = ({ tree, freshRows, rows, shared }: WatchedLog) => [
+  ...treeOperations(tree, rows),
+  ...refusedRowOperations(freshRows, rows),
+  ...(shared ? [shared.operation] : []),
+];
+
+declare module '../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof operatorOperations> {}
+}
+
 export const logSubsystem: Subsystem<WatchedLog & { readonly tables: Tables }> = {
   // The first two are written without `Rows`.
   tables: [{ ...untypedTable('last-usage'), backup: 'async' }, snapshotTable, treeTable, tileTable],
   problems: logProblems,
   jobs: ({ rows, tables }) => ({ [INDEX_JOB]: indexJob(rows, tables) }),
-  operatorOperations: ({ tree, freshRows, rows, shared }) => [
-    ...treeOperations(tree, rows),
-    ...refusedRowOperations(freshRows, rows),
-    ...(shared ? [shared.operation] : []),
-  ],
+  operatorOperations,
 };

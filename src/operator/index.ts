@@ -39,6 +39,33 @@ export interface StartedOperator extends WatchedServer {
   readonly erase: () => Promise<void>;
 }
 
+const operatorOperations = ({
+  parts,
+  custodians,
+  custody,
+  live,
+  postgres,
+  rows,
+  erase,
+  clock,
+}: StartedOperator) => [
+  getStatus(parts),
+  acknowledgeClock(parts),
+  reloadSettings(() => live.reload(), custodians.heldBack),
+  eraseStorage(postgres !== undefined, rows, erase, () => clock.now()),
+  ...accountOperations(parts),
+  describeCustodians(parts),
+  reviewAction(parts),
+  putRules(custodians),
+  approveSettings(custodians),
+  ...custodyOperations(custody.api),
+  listAccess(custody.reporter),
+];
+
+declare module '../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof operatorOperations> {}
+}
+
 /** It starts with the listeners, when jobs are running already, and therefore cannot have any. */
 export const operatorSubsystem: Omit<Subsystem<StartedOperator>, 'jobs'> = {
   // The operator also answers for the tables of the platform.
@@ -49,17 +76,5 @@ export const operatorSubsystem: Omit<Subsystem<StartedOperator>, 'jobs'> = {
     ...[declarationTable, nodeHostTable],
   ],
   problems: serverProblems,
-  operatorOperations: ({ parts, custodians, custody, live, postgres, rows, erase, clock }) => [
-    getStatus(parts),
-    acknowledgeClock(parts),
-    reloadSettings(() => live.reload(), custodians.heldBack),
-    eraseStorage(postgres !== undefined, rows, erase, () => clock.now()),
-    ...accountOperations(parts),
-    describeCustodians(parts),
-    reviewAction(parts),
-    putRules(custodians),
-    approveSettings(custodians),
-    ...custodyOperations(custody.api),
-    listAccess(custody.reporter),
-  ],
+  operatorOperations,
 };

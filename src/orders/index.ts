@@ -37,6 +37,10 @@ const orderOperations = (parts: OrderParts) =>
     discardOrderArchive,
   ].map((operation) => operation(parts));
 
+declare module '../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof orderOperations> {}
+}
+
 const orderJobs = (parts: OrderParts): Record<OrderJob, JobHandler> => ({
   // A notice cannot be taken back, so it waits while the clock is in doubt.
   'notice-order': { destructive: true, run: ({ id }, { now, signal }) => giveNotice(parts, id, now, signal) },

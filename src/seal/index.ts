@@ -21,17 +21,23 @@ type StartedSeal = SealParts & RotationParts & { readonly clock: Clock };
 
 const CHECK_MS = 3_600_000;
 
+const operatorOperations = (parts: StartedSeal) => [
+  ...sealOperations(parts),
+  describeDomain(parts),
+  rotateDomainKey(parts),
+  revokeSessions(parts.domain),
+];
+
+declare module '../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof operatorOperations> {}
+}
+
 export const sealSubsystem: Subsystem<StartedSeal> = {
   // The domain state is written without `Rows`.
   tables: [{ ...untypedTable('domain'), secret: 'domain-state' }, endedSealTable],
   problems: sealProblems,
   jobs: (parts) => ({ [ROTATION_JOB]: rotationJob(parts) }),
-  operatorOperations: (parts) => [
-    ...sealOperations(parts),
-    describeDomain(parts),
-    rotateDomainKey(parts),
-    revokeSessions(parts.domain),
-  ],
+  operatorOperations,
 };
 
 /** Tries the slots of the seal every hour, and has the leader rotate the domain key when that is due. */

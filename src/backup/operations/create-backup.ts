@@ -36,7 +36,3 @@ export const createBackup = ({ lone }: BackupParts) =>
       return { BackupId: record.id, Path: record.path };
     },
   });
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof createBackup> {}
-}

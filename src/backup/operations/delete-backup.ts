@@ -63,7 +63,3 @@ const removeFiles = (record: BackupRecord): Promise<void> =>
   removeBackup(record).catch((error: unknown) => {
     throw error instanceof BackupError ? validationError(error.message) : error;
   });
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof deleteBackup> {}
-}

@@ -89,7 +89,3 @@ export function shownBackup(record: BackupRecord, files: number | undefined): Ba
     ...(deleted && { Deleted: isoTime(deleted.time), DeletedHow: deleted.how }),
   };
 }
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof describeBackup> {}
-}

@@ -18,7 +18,3 @@ export const listBackups = ({ lone, rows }: BackupParts) =>
       return { Backups: all.map(({ id, value }) => shownBackup(value, lone.progress(id))) };
     },
   });
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof listBackups> {}
-}

@@ -108,7 +108,3 @@ async function checkRepository(
       'Without --up-to-date the server needs a new repository: create one with lockholm backup init, and restart with --backup set to it.',
     );
 }
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof promoteServer> {}
-}

@@ -30,7 +30,3 @@ export const pruneBackup = ({ continuous, suspension }: BackupParts) =>
       return { OldestPoint: isoTime(oldest) };
     },
   });
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof pruneBackup> {}
-}

@@ -85,7 +85,3 @@ async function* overdue(rows: Rows, account: string, now: number): AsyncGenerato
     if (value.account === account && value.lifecycle?.rules.some(({ isEnabled }) => isEnabled))
       yield `the lifecycle rules of bucket ${id}`;
 }
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof resumeAccount> {}
-}

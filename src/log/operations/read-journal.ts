@@ -83,7 +83,3 @@ async function readPage(journal: PostgresJournal, { From, To = Infinity, Since }
   }
   return { page: { First, Size, Next, Entries }, isNews };
 }
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof readJournal> {}
-}

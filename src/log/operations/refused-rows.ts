@@ -188,7 +188,3 @@ export async function rowWarnings(freshRows: FreshRows, rows: Rows): Promise<rea
     );
   return warnings;
 }
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof refusedRowOperations> {}
-}

@@ -130,7 +130,3 @@ export const treeOperations = (tree: ServerTree, rows: Rows) => [
     },
   }),
 ];
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof treeOperations> {}
-}

@@ -71,7 +71,3 @@ async function inactiveKeys(rows: Rows, account: string): Promise<readonly strin
         `The account cannot object with its inactive access keys: ${length} of ${statuses.length}. Find out who deactivated them.`,
       ];
 }
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof announceRootRecipient> {}
-}

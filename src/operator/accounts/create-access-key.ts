@@ -71,7 +71,3 @@ async function findRecipient({ rows, clock, clockGuard }: OperatorParts, account
     : 'Its owner sets one with lockholm account recipient, or a quorum with lockholm account announce-recipient.';
   throw validationError(`Account ${account} has no age recipient to encrypt the key to. ${advice}`);
 }
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof createAccessKey> {}
-}

@@ -112,7 +112,3 @@ const alreadyExists = (id: AccountId): ServiceError =>
       ? `Account ${id} is reserved for the operator.`
       : `Account ${id} exists. For a further access key: lockholm account create-access-key ${id}`,
   );
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof createAccount> {}
-}

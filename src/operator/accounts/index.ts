@@ -1,6 +1,5 @@
 /** The operator's operations on accounts and their root credentials. */
 
-import type { OperatorOperation } from '../../platform/service/operator/operation.ts';
 import type { OperatorParts } from '../parts.ts';
 import { announceRootRecipient } from './announce-root-recipient.ts';
 import { createAccessKey } from './create-access-key.ts';
@@ -9,7 +8,7 @@ import { listAccessKeys } from './list-access-keys.ts';
 import { listAccounts } from './list-accounts.ts';
 import { updateAccessKey } from './update-access-key.ts';
 
-export const accountOperations = (parts: OperatorParts): readonly OperatorOperation[] =>
+export const accountOperations = (parts: OperatorParts) =>
   [createAccount, listAccounts, createAccessKey, listAccessKeys, updateAccessKey, announceRootRecipient].map(
     (operation) => operation(parts),
   );

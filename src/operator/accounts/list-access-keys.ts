@@ -63,7 +63,3 @@ async function requireAccount(rows: Rows, id: string): Promise<void> {
   const account = await getAccount(rows, assertDefined(parseAccountId(id), 'account id'));
   if (account === undefined) throw noSuchAccount(id);
 }
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof listAccessKeys> {}
-}

@@ -23,7 +23,3 @@ export const listAccounts = ({ rows }: OperatorParts) =>
       };
     },
   });
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof listAccounts> {}
-}

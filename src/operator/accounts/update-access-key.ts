@@ -76,7 +76,3 @@ async function withdrawAnnouncement(
   const { announced: _, ...kept } = recipientAt(stored?.value, await clockGuard.trustedTime(clock.now()));
   return recipientTable.upsert(account, stored, kept);
 }
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof updateAccessKey> {}
-}

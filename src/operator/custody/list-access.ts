@@ -43,7 +43,3 @@ export const listAccess = (reporter: Reporter) =>
       return { Arn: arn, Access };
     },
   });
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof listAccess> {}
-}

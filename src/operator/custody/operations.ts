@@ -1,7 +1,13 @@
 import type { StructureShape } from '../../core/shape.ts';
 import { operations } from '../../core/shapes/lockholm.ts';
 import type { SharedApi } from '../../custody/api.ts';
-import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
+import type { CustodyInput, CustodyOutput } from '../../services/lockholm/index.ts';
+
+/** The model has the types of these operations. */
+type CustodyOperation = {
+  [Name in keyof SharedApi]: OperatorOperation<Name, CustodyInput<Name>, CustodyOutput<Name>>;
+}[keyof SharedApi];
 
 /** Returns the custody operations of the service `lockholm` for the operator's socket, where they cover all accounts. */
 export const custodyOperations = (api: SharedApi) =>
@@ -17,10 +23,4 @@ export const custodyOperations = (api: SharedApi) =>
         audit: Object.keys(input.members),
         run: async (given) => ({ ...(await api[name as keyof SharedApi](given as never)) }),
       }),
-    );
-
-type CustodyCalls = { readonly [Name in keyof SharedApi]: NonNullable<(typeof operations)[Name]['types']> };
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends CustodyCalls {}
-}
+    ) as readonly OperatorOperation[] as readonly CustodyOperation[];

@@ -63,7 +63,3 @@ async function clearTable(table: Table<object>, rows: Rows): Promise<readonly St
   } while (after !== undefined);
   return deleted;
 }
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof reset> {}
-}

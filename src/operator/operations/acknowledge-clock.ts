@@ -35,7 +35,3 @@ export const acknowledgeClock = ({ clock, clockGuard, jobs }: OperatorParts) =>
       return { Clock: isoTime(now) };
     },
   });
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof acknowledgeClock> {}
-}

@@ -17,7 +17,3 @@ export const eraseStorage = (hasHistory: boolean, ...parts: Parameters<typeof er
       return hasHistory ? { HasHistory: true } : {};
     },
   });
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof eraseStorage> {}
-}

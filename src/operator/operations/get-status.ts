@@ -225,7 +225,3 @@ const declared = ({ fact: name, about, declaredBy, declaredAt }: Declared): Stat
   DeclaredBy: declaredBy,
   DeclaredAt: declaredAt,
 });
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof getStatus> {}
-}

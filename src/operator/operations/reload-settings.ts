@@ -35,7 +35,3 @@ export const reloadSettings = (reload: () => Promise<ReloadOutcome>, heldBack: (
       return { Changed: changed, NeedRestart: needRestart, SettingsFile: outcome.file ?? '' };
     },
   });
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof reloadSettings> {}
-}

@@ -50,7 +50,3 @@ async function planDelay({ rows }: OrderParts, { OrderId, NoticeDate }: ValueOf<
   await checkRules(rows, approved, to);
   return { stored, from, to };
 }
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof delayOrderNotice> {}
-}

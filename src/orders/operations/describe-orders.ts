@@ -137,9 +137,3 @@ function describeItem({ listed, failed }: OrderItem): ItemDescription {
     ...(statement && { Reason: statement.reason }),
   };
 }
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof describeOrder> {}
-  interface OperatorApi extends ApiOf<typeof listOrders> {}
-  interface OperatorApi extends ApiOf<typeof listOrderItems> {}
-}

@@ -17,7 +17,3 @@ export const discardOrderArchive = (parts: OrderParts) =>
       return {};
     },
   });
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof discardOrderArchive> {}
-}

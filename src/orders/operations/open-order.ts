@@ -124,7 +124,3 @@ async function storeList({ rows, clock }: OrderParts, terms: OrderTerms, items: 
   }
   await rows.commit(joinChanges(batch));
 }
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof openOrder> {}
-}

@@ -78,7 +78,3 @@ const effectsOf = ({ terms, list, noticeDue }: Order, ciphertexts: readonly stri
     ? 'The account gets notice at once.'
     : `The account gets no notice until ${isoTime(noticeDue)}.`,
 ];
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof produceOrder> {}
-}

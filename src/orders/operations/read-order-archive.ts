@@ -22,7 +22,3 @@ export const readOrderArchive = (parts: OrderParts) =>
       return { Bytes };
     },
   });
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof readOrderArchive> {}
-}

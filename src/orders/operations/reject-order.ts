@@ -29,7 +29,3 @@ export const rejectOrder = ({ rows }: OrderParts) =>
       return {};
     },
   });
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof rejectOrder> {}
-}

@@ -63,7 +63,3 @@ const shown = ({
   TokensReEncrypted: rewrapped,
   FailedRuns: failures,
 });
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof describeDomain> {}
-}

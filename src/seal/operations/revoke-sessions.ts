@@ -20,7 +20,3 @@ export const revokeSessions = (domain: Domain) =>
       return { Epoch: epoch };
     },
   });
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof revokeSessions> {}
-}

@@ -36,7 +36,3 @@ export const rotateDomainKey = ({ domain, rows, clock }: DomainOperationParts) =
       return { FromKey: currentKey };
     },
   });
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof rotateDomainKey> {}
-}

@@ -152,7 +152,3 @@ async function checkNewSlot({ Kind, OffDisk, Threshold, Custodians = [] }: NewSl
       throw validationError(`The name or the recipient of ${Name} is listed twice.`);
   }
 }
-
-declare module '../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof sealOperations> {}
-}

@@ -16,6 +16,17 @@ import { cloudHsmProblems } from './problems.ts';
 import { backupResource, clusterResource } from './resources.ts';
 import { cloudHsmJobs, startCloudHsm } from './start.ts';
 
+const operatorOperations = (started: Awaited<ReturnType<typeof startCloudHsm>>) => [
+  listHsmClusters(started.directory),
+  backUpHsmClusters(started.clusterBackups),
+  addExportReceipt(started),
+  recordSavedSecrets(started.clusters),
+];
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof operatorOperations> {}
+}
+
 export const cloudHsmService = defineService({
   name: 'cloudhsm',
   actionPrefix: 'cloudhsm',
@@ -38,12 +49,7 @@ export const cloudHsmService = defineService({
   init: 'none',
   problems: cloudHsmProblems,
   jobs: (started) => cloudHsmJobs(started),
-  operatorOperations: (started) => [
-    listHsmClusters(started.directory),
-    backUpHsmClusters(started.clusterBackups),
-    addExportReceipt(started),
-    recordSavedSecrets(started.clusters),
-  ],
+  operatorOperations,
 });
 
 // What other folders may use.

@@ -22,6 +22,15 @@ import { kmsProblems } from './problems.ts';
 import { keyResource } from './resources.ts';
 import { kmsJobs, startKms } from './start.ts';
 
+const operatorOperations = (kms: Awaited<ReturnType<typeof startKms>>) => [
+  resetKeyPolicy(kms),
+  findAliases(kms),
+];
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof operatorOperations> {}
+}
+
 export const kmsService = defineService({
   name: 'kms',
   actionPrefix: 'kms',
@@ -74,7 +83,7 @@ export const kmsService = defineService({
   init: async () => (await import('./init.ts')).sections,
   problems: kmsProblems,
   jobs: (kms) => ({ ...kmsJobs(kms), ...keyStoreJobs(kms.stores, kms) }),
-  operatorOperations: (kms) => [resetKeyPolicy(kms), findAliases(kms)],
+  operatorOperations,
 });
 
 // What other folders may use.

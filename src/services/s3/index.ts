@@ -26,6 +26,18 @@ import { content, startS3 } from './start.ts';
 
 const regionNames = new Map(PLACEHOLDER_REGIONS.map((name) => [name, HOME_REGION]));
 
+const operatorOperations = ({ s3: { rows, limits }, check, upkeep }: Awaited<ReturnType<typeof startS3>>) => [
+  claimStorage(upkeep),
+  getStorageUsage(rows, limits),
+  setStorageLimit(rows),
+  startStorageCheck(check),
+  describeStorageCheck(check),
+];
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof operatorOperations> {}
+}
+
 export const s3Service = defineService({
   name: 's3',
   actionPrefix: 's3',
@@ -58,13 +70,7 @@ export const s3Service = defineService({
   init: async () => (await import('./init.ts')).sections,
   problems: s3Problems,
   jobs: () => ({}),
-  operatorOperations: ({ s3: { rows, limits }, check, upkeep }) => [
-    claimStorage(upkeep),
-    getStorageUsage(rows, limits),
-    setStorageLimit(rows),
-    startStorageCheck(check),
-    describeStorageCheck(check),
-  ],
+  operatorOperations,
 });
 
 // What other folders may use.

@@ -39,7 +39,3 @@ async function plan(parts: CustodianParts) {
     throw validationError('No setting awaits approval. Change it first, and reload or restart the server.');
   return { stored, settings, effects };
 }
-
-declare module '../../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof approveSettings> {}
-}

@@ -26,7 +26,3 @@ export const describeCustodians = (parts: GateParts) =>
       return { Custodians: JSON.stringify(found ?? null) };
     },
   });
-
-declare module '../../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof describeCustodians> {}
-}

@@ -67,7 +67,3 @@ async function plan(input: Input, parts: CustodianParts) {
   if (effects.length === 0) throw validationError('These rules are in force already.');
   return { stored, rules, settings, effects };
 }
-
-declare module '../../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof putRules> {}
-}

@@ -46,7 +46,3 @@ export const reviewAction = (parts: GateParts) =>
       return { Reviewer: review.name };
     },
   });
-
-declare module '../../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof reviewAction> {}
-}

@@ -5,23 +5,21 @@
 import type { OperatorOperation } from './operation.ts';
 
 /**
- * The input and output of each operation, by name. It is empty here: the code that defines operations adds them, with
+ * The input and output of each operation, by name. It is empty here: each subsystem adds those that it lists, with
  *
  *     declare module '.../platform/service/operator/api.ts' {
- *       interface OperatorApi extends ApiOf<typeof createAccount> {}
+ *       interface OperatorApi extends ApiOf<typeof operatorOperations> {}
  *     }
  */
 export interface OperatorApi extends Record<never, never> {}
 
-/** The entries for a function that returns one operation, or a list of them. */
-export type ApiOf<Factory extends (...parts: never) => OperatorOperation | readonly OperatorOperation[]> = {
+/** The entries for a function that returns a list of operations. */
+export type ApiOf<List extends (started: never) => readonly OperatorOperation[]> = {
   // An operation whose type was erased is left out, because it would make every name valid.
-  readonly [One in Each<ReturnType<Factory>> as string extends One['name']
-    ? never
-    : One['name']]: NonNullable<One['types']>;
+  readonly [One in ReturnType<List>[number] as string extends One['name'] ? never : One['name']]: NonNullable<
+    One['types']
+  >;
 };
-
-type Each<Made> = Extract<Made extends readonly (infer One)[] ? One : Made, OperatorOperation>;
 
 export type OperatorName = keyof OperatorApi;
 export type OperatorOutput<Name extends OperatorName> = OperatorApi[Name]['output'];

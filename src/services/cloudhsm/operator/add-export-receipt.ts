@@ -176,7 +176,3 @@ const receiptOf = (
   signed: Buffer.from(signed).toString('base64'),
   from: { clusterId, hsmId, lineage, time, handle },
 });
-
-declare module '../../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof addExportReceipt> {}
-}

@@ -37,7 +37,3 @@ export const backUpHsmClusters = (clusters: ClusterBackups) =>
       return { HsmClusters: shown };
     },
   });
-
-declare module '../../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof backUpHsmClusters> {}
-}

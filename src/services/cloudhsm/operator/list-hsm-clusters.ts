@@ -69,7 +69,3 @@ const shown = ({
     ...(each.identity !== '' && { Identity: each.identity }),
   })),
 });
-
-declare module '../../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof listHsmClusters> {}
-}

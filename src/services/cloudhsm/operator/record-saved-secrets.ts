@@ -33,7 +33,3 @@ export const recordSavedSecrets = (clusters: Pick<Clusters, 'everywhere'>) =>
       return {};
     },
   });
-
-declare module '../../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof recordSavedSecrets> {}
-}

@@ -27,7 +27,3 @@ export const findAliases = ({ rows }: Pick<Kms, 'rows'>) =>
       }),
     }),
   });
-
-declare module '../../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof findAliases> {}
-}

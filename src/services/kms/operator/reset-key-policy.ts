@@ -55,7 +55,3 @@ async function requireUnmanageable(key: KeyRecord, kms: Kms): Promise<void> {
       `${manager} can change the policy of ${KeyArn}, so an operator may not reset it.`,
     );
 }
-
-declare module '../../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof resetKeyPolicy> {}
-}

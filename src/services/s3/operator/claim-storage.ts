@@ -22,7 +22,3 @@ export const claimStorage = (upkeep: BucketUpkeep | undefined) =>
       return {};
     },
   });
-
-declare module '../../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof claimStorage> {}
-}

@@ -80,7 +80,3 @@ export const getStorageUsage = (rows: Rows, limits: StorageLimits) =>
       return { Accounts };
     },
   });
-
-declare module '../../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof getStorageUsage> {}
-}

@@ -25,7 +25,3 @@ export const setStorageLimit = (rows: Rows) =>
       return {};
     },
   });
-
-declare module '../../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof setStorageLimit> {}
-}

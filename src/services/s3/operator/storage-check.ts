@@ -69,8 +69,3 @@ export const describeStorageCheck = (check: StorageCheck) =>
       };
     },
   });
-
-declare module '../../../platform/service/operator/api.ts' {
-  interface OperatorApi extends ApiOf<typeof startStorageCheck> {}
-  interface OperatorApi extends ApiOf<typeof describeStorageCheck> {}
-}
