@@ -90,7 +90,7 @@ class Verification {
       expected = pointNumberOf(name) + 1;
       previous = point;
       from ??= point?.summary.time;
-      if (point) await this.#checkPoint(point, first, head?.pending ?? []);
+      if (point) await this.#verifyPoint(point, first, head?.pending ?? []);
     }
     const losses = [...this.#lost, ...(head?.staleClusters ?? []).map(staleClusterText)];
     if (Date.now() - (head?.time ?? 0) > ABANDONED_MS) losses.push(...this.#notices.splice(0));
@@ -104,7 +104,7 @@ class Verification {
     };
   }
 
-  async #checkPoint(point: Archive<Point>, first: number, pending: readonly string[]): Promise<void> {
+  async #verifyPoint(point: Archive<Point>, first: number, pending: readonly string[]): Promise<void> {
     const { summary } = point;
     for (const { copy } of summary.clusters) await this.#checkCopy(copy);
     await this.#checkContent(point, pending);

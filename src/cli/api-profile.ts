@@ -25,7 +25,7 @@ export interface Profile {
   readonly ca: string | undefined;
 }
 
-type Settings = Readonly<Record<string, string | undefined>>;
+type ProfileSettings = Readonly<Record<string, string | undefined>>;
 
 /** Adds the options of `ProfileOptions`, except `--data`. */
 export const addProfileOptions = (command: Command): Command =>
@@ -38,7 +38,10 @@ export const addProfileOptions = (command: Command): Command =>
  * Credentials come from `--profile`, then from the environment, then from the data folder, and last from the user's
  * default profile. If they come without an endpoint, the data folder's is used. Rejects with a Failure if one is missing.
  */
-export async function loadProfile(options: ProfileOptions, env: Settings = process.env): Promise<Profile> {
+export async function loadProfile(
+  options: ProfileOptions,
+  env: ProfileSettings = process.env,
+): Promise<Profile> {
   const settings = await selectProfile(options, env);
   const { url, ca, local } = await findServer(options, env, settings);
   const endpoint = URL.parse(url ?? '');
@@ -56,9 +59,9 @@ export async function loadProfile(options: ProfileOptions, env: Settings = proce
 }
 
 /** Returns the server's URL and CA, which need no credentials, and the data folder's client settings if they apply. */
-export async function findServer(options: ProfileOptions, env: Settings, settings: Settings) {
+export async function findServer(options: ProfileOptions, env: ProfileSettings, settings: ProfileSettings) {
   // The data folder may belong to another user.
-  const local: Settings = settings.endpoint_url
+  const local: ProfileSettings = settings.endpoint_url
     ? {}
     : await readSection(join(options.data, 'config'), 'default').catch(() => ({}));
   const url = options.endpointUrl || env.AWS_ENDPOINT_URL || settings.endpoint_url || local.endpoint_url;
@@ -67,7 +70,10 @@ export async function findServer(options: ProfileOptions, env: Settings, setting
   return { url, ca, local };
 }
 
-export async function selectProfile({ data, profile }: ProfileOptions, env: Settings): Promise<Settings> {
+export async function selectProfile(
+  { data, profile }: ProfileOptions,
+  env: ProfileSettings,
+): Promise<ProfileSettings> {
   const name = profile ?? (env.AWS_PROFILE || 'default');
   const own = await readProfile(
     name,
@@ -89,7 +95,7 @@ export async function selectProfile({ data, profile }: ProfileOptions, env: Sett
   return local.aws_access_key_id ? local : own;
 }
 
-function credentialsOf(settings: Settings, profile: string | undefined): Profile['credentials'] {
+function credentialsOf(settings: ProfileSettings, profile: string | undefined): Profile['credentials'] {
   const credentials = credentialsIn(settings);
   if (settings.role_arn || (!credentials && settings.credential_process)) {
     throw new Failure(
@@ -105,10 +111,10 @@ function credentialsOf(settings: Settings, profile: string | undefined): Profile
   );
 }
 
-const readProfile = async (name: string, config: string, credentials: string): Promise<Settings> => ({
+const readProfile = async (name: string, config: string, credentials: string): Promise<ProfileSettings> => ({
   ...(await readSection(config, name === 'default' ? name : `profile ${name}`)),
   ...(await readSection(credentials, name)),
 });
 
-const readSection = async (file: string, section: string): Promise<Settings> =>
+const readSection = async (file: string, section: string): Promise<ProfileSettings> =>
   parseSection((await readFileIfExists(file)) ?? '', section);

@@ -71,9 +71,9 @@ export async function clientDefaults(data: string): Promise<{ endpoint: string; 
   return { endpoint: Endpoint, region: ClientRegion };
 }
 
-type Fact = readonly [name: string, ...lines: string[]];
+type StatusLine = readonly [name: string, ...lines: string[]];
 
-const factsOf = (status: Status): readonly Fact[] => [
+const factsOf = (status: Status): readonly StatusLine[] => [
   ['lockholm', `${status.Version} on Node ${status.NodeVersion}, process ${status.ProcessId}`],
   ['endpoint', status.Endpoint],
   ['metrics', ...(status.AdminEndpoint === undefined ? [] : [`${status.AdminEndpoint}/metrics`])],

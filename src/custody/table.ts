@@ -20,7 +20,7 @@ export interface Cell {
   readonly fromNextStart?: Verdict;
 }
 
-export interface Row {
+export interface TableRow {
   readonly actor: Actor;
   readonly cells: Readonly<Record<Question, Cell>>;
 }
@@ -29,7 +29,7 @@ export interface Table {
   readonly subject: Subject;
   readonly at: string;
   readonly materials: readonly string[];
-  readonly rows: readonly Row[];
+  readonly rows: readonly TableRow[];
 }
 
 /** Evaluates every question for every actor. Throws TooManyWays. */

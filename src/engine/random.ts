@@ -6,6 +6,7 @@ const MAX_RANDOM = 1024;
 
 /** Returns `length` random bytes. Throws `refused` unless `length` is 1 to 1,024. */
 export function generateRandom(length: number): Buffer {
-  if (length < 1 || length > MAX_RANDOM) throw new EngineError('refused', 'a length is 1 to 1,024 bytes');
+  if (length < 1 || length > MAX_RANDOM)
+    throw new EngineError('refused', `the length must be 1 to 1,024 bytes, but is ${length}`);
   return randomBytes(length);
 }

@@ -1,5 +1,5 @@
 /** The state of one connected application: its login and sessions (PKCS #11 usage guide v2.40, section 2.6). */
-import type { Cluster, Credentials } from './cluster.ts';
+import type { BridgedCluster, Credentials } from './cluster.ts';
 import { CallError } from './errors.ts';
 import { Login } from './login.ts';
 import type { Operation } from './operations/operation.ts';
@@ -25,14 +25,14 @@ export interface Session {
 export const HANDLE_BYTES = 48;
 
 export class Application {
-  readonly cluster: Cluster;
+  readonly cluster: BridgedCluster;
   readonly sessions = new Map<number, Session>();
   /** The session that created each session object. The HSM only knows the login that they belong to. */
   readonly sessionObjects = new Map<string, Session>();
   #login: Login | undefined;
   #lastSession = 0;
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: BridgedCluster) {
     this.cluster = cluster;
   }
 

@@ -9,7 +9,7 @@ import { HsmError, pkcs11Results } from '../hsm/protocol/errors.ts';
 import { results } from '../pkcs11/constants.ts';
 import { FrameError, Reader, Writer } from '../wire/codec.ts';
 import { Application } from './application.ts';
-import type { Cluster } from './cluster.ts';
+import type { BridgedCluster } from './cluster.ts';
 import { CallError, type ResultName } from './errors.ts';
 import { cryptographyFunctions } from './functions/cryptography.ts';
 import type { Pkcs11Function } from './functions/define.ts';
@@ -34,7 +34,11 @@ const LOGIN_QUEUE = 'login';
 const writer = new Writer();
 
 /** Serves one application, which has its own login. Resolves when it has disconnected and is logged out. */
-export async function serveApplication(cluster: Cluster, input: Readable, output: Writable): Promise<void> {
+export async function serveApplication(
+  cluster: BridgedCluster,
+  input: Readable,
+  output: Writable,
+): Promise<void> {
   const application = new Application(cluster);
   const queues = new TaskQueue();
   await serveStream(input, output, (version) => async (body) => {

@@ -34,7 +34,7 @@ export interface Route {
 const AVOID_MS = 60_000;
 
 /** Spreads logins over the members, and skips those that fail. */
-export class Cluster {
+export class BridgedCluster {
   readonly id: string;
   readonly report: ClusterOptions['report'];
   readonly #members: ClusterOptions['members'];

@@ -2,7 +2,7 @@
 import { HsmError, NOT_LOGGED_IN } from '../hsm/protocol/errors.ts';
 import type { MessageName, ReplyOf, RequestOf } from '../hsm/protocol/messages.ts';
 import { CKA } from '../pkcs11/constants.ts';
-import type { Cluster, Credentials, Route } from './cluster.ts';
+import type { BridgedCluster, Credentials, Route } from './cluster.ts';
 import { CallError } from './errors.ts';
 
 /** Only these calls are repeated after a lost reply. Repeating another could create a second key. */
@@ -21,21 +21,21 @@ const MAX_ATTEMPTS = 3;
 const CHECK_MS = 1000;
 
 export class Login {
-  readonly #cluster: Cluster;
+  readonly #cluster: BridgedCluster;
   /** Undefined once the login has ended. */
   #credentials: Credentials | undefined;
   #route: Route;
   #reconnecting: Promise<Route> | undefined;
   #lastCheck: { readonly of: string; readonly size: number; readonly until: number } | undefined;
 
-  private constructor(cluster: Cluster, credentials: Credentials, route: Route) {
+  private constructor(cluster: BridgedCluster, credentials: Credentials, route: Route) {
     this.#cluster = cluster;
     this.#credentials = credentials;
     this.#route = route;
   }
 
   /** Rejects as `Cluster.login` does. */
-  static async open(cluster: Cluster, credentials: Credentials): Promise<Login> {
+  static async open(cluster: BridgedCluster, credentials: Credentials): Promise<Login> {
     return new Login(cluster, credentials, await cluster.login(credentials));
   }
 

@@ -6,7 +6,7 @@ import type { ChildProcess } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { programFile } from '../core/program-file.ts';
 import { FATAL_EXIT } from '../engine/protocol/ipc.ts';
-import { HostLink, type HostReply, type Mark } from '../hsm/client/host-link.ts';
+import { HostLink, type HostReply, type RollbackMark } from '../hsm/client/host-link.ts';
 import { CHANGE_SPACE, DISK_FULL, HsmError } from '../hsm/protocol/errors.ts';
 import type { FromHsm, ToHsm } from '../hsm/protocol/ipc.ts';
 import { type HsmState, hsmStates } from '../hsm/protocol/values.ts';
@@ -290,7 +290,7 @@ export class HostedHsm {
     const [given, kept] = await makePair();
     child?.send({ type: 'host' } satisfies ToHsm, given);
     const link: HostLink = new HostLink(kept, {
-      mark: (mark: Mark) => this.#parts.marks.set(this.id, mark),
+      mark: (mark: RollbackMark) => this.#parts.marks.set(this.id, mark),
       changed: () => this.checkHealth(),
       broker: async () =>
         child?.send({ type: 'broker' } satisfies ToHsm, await this.#parts.connectBroker(this.request)),

@@ -5,13 +5,13 @@
 import { mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { TaskQueue } from '../core/task-queue.ts';
-import type { Mark } from '../hsm/client/host-link.ts';
+import type { RollbackMark } from '../hsm/client/host-link.ts';
 import { diskFull } from '../hsm/protocol/errors.ts';
 import { isDiskFull } from '../platform/files/disk-space.ts';
 import { replaceFileDurably, syncFolder } from '../platform/files/durable-file.ts';
 import { hsmMarksPath } from './files.ts';
 
-export interface StoredMark extends Mark {
+export interface StoredMark extends RollbackMark {
   /** `changes` of the last backup that was made from this HSM. */
   readonly saved: number;
 }

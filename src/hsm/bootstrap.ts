@@ -15,7 +15,7 @@ import { sealToHost, type Wrap, wrapToHost, wrapToUnlockKey } from './unlock/wra
 import type { HsmIds, UnlockedHsm } from './unlocked-hsm.ts';
 import { newUser } from './users/users.ts';
 
-type Cluster = ValueOf<'cluster'>;
+type NewCluster = ValueOf<'cluster'>;
 type Locked = Pick<Facts, 'lockedKey' | 'lockedCertificate'>;
 
 /**
@@ -23,7 +23,7 @@ type Locked = Pick<Facts, 'lockedKey' | 'lockedCertificate'>;
  * if the cluster is unattended or not yet activated.
  */
 export const wrapsFor =
-  ({ unlockKey, formerUnlockKey, mode }: Cluster, hostSecret: KeyObject) =>
+  ({ unlockKey, formerUnlockKey, mode }: NewCluster, hostSecret: KeyObject) =>
   (key: KeyObject): readonly Wrap[] => {
     const unlockKeys = [unlockKey, formerUnlockKey].filter(({ length }) => length > 0);
     const wraps = unlockKeys.map((each) => wrapToUnlockKey(each, key));
@@ -32,12 +32,12 @@ export const wrapsFor =
   };
 
 /** Returns a hash that changes whenever the credentials for the storage key change. */
-function opensWith({ mode, unlockKey, formerUnlockKey }: Cluster): Buffer {
+function opensWith({ mode, unlockKey, formerUnlockKey }: NewCluster): Buffer {
   const facts = [mode, ...[unlockKey, formerUnlockKey].map((key) => Buffer.from(key).toString('hex'))];
   return createHash('sha256').update(facts.join('/')).digest();
 }
 
-const factsFor = (ids: HsmIds, cluster: Cluster, locked: Locked): Omit<Facts, 'wraps'> => ({
+const factsFor = (ids: HsmIds, cluster: NewCluster, locked: Locked): Omit<Facts, 'wraps'> => ({
   ...ids,
   ...locked,
   opensWith: opensWith(cluster),
@@ -83,7 +83,7 @@ function recertify({ cluster, vault, identity, parts: { ids } }: UnlockedHsm, ho
 }
 
 /** Creates the key and certificate that authenticate a locked HSM. The key is encrypted under the host secret. */
-function createLockedIdentity(ids: HsmIds, cluster: Cluster, hostSecret: KeyObject): Locked {
+function createLockedIdentity(ids: HsmIds, cluster: NewCluster, hostSecret: KeyObject): Locked {
   const key = newKey();
   return {
     lockedKey: sealToHost(hostSecret, key.export({ type: 'pkcs8', format: 'der' })),
@@ -91,7 +91,7 @@ function createLockedIdentity(ids: HsmIds, cluster: Cluster, hostSecret: KeyObje
   };
 }
 
-const identityFor = (ids: HsmIds, cluster: Cluster, key: KeyObject) => ({
+const identityFor = (ids: HsmIds, cluster: NewCluster, key: KeyObject) => ({
   key,
   certificate: certify(key, ids, 'active', cluster),
 });
@@ -99,7 +99,7 @@ const identityFor = (ids: HsmIds, cluster: Cluster, key: KeyObject) => ({
 /** Creates the store of the first HSM of a new cluster. */
 export function createCluster(vault: Vault, ids: HsmIds, mode: number, hostSecret: KeyObject): void {
   const key = newKey();
-  const cluster: Cluster = {
+  const cluster: NewCluster = {
     key,
     csr: signingRequest(key, ids.clusterId),
     certificate: '',
@@ -227,7 +227,7 @@ export function recordIdentity({ identity, audit }: UnlockedHsm): void {
   audit.write('IDENTITY', { details: { identity: spkiOfKey(identity.key).toString('base64') } });
 }
 
-function draftIdentity(vault: Vault, ids: HsmIds, cluster: Cluster, key: KeyObject): void {
+function draftIdentity(vault: Vault, ids: HsmIds, cluster: NewCluster, key: KeyObject): void {
   vault.draft('identity', 'identity', identityFor(ids, cluster, key));
 }
 

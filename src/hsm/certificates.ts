@@ -23,7 +23,7 @@ import {
 } from './protocol/chain.ts';
 import { HsmError } from './protocol/errors.ts';
 
-export interface Subject {
+export interface CertificateSubject {
   readonly clusterId: string;
   readonly hsmId: string;
 }
@@ -56,7 +56,7 @@ export function signingRequest(key: KeyObject, clusterId: string): string {
 }
 
 /** Returns a certificate in PEM for a key that the cluster has not certified yet. */
-export function selfSigned(key: KeyObject, { clusterId, hsmId }: Subject): string {
+export function selfSigned(key: KeyObject, { clusterId, hsmId }: CertificateSubject): string {
   const name = distinguishedName({ CN: hsmId, O: clusterId, OU: 'self-signed' });
   const now = Date.now();
   return issue(key, name, name, key, new Date(now - DAY_MS), new Date(now + 10 * 365 * DAY_MS));
@@ -65,7 +65,7 @@ export function selfSigned(key: KeyObject, { clusterId, hsmId }: Subject): strin
 /** Returns a certificate in PEM. It expires with the cluster's certificate. */
 export function hsmCertificate(
   key: KeyObject,
-  { clusterId, hsmId }: Subject,
+  { clusterId, hsmId }: CertificateSubject,
   use: CertificateUse,
   clusterKey: KeyObject,
   clusterCertificate: string,

@@ -43,7 +43,7 @@ import type { HsmStateMachine } from './state-machine.ts';
 import type { TlsIdentity } from './tls-identity.ts';
 import { CodeProof } from './unlock/code-proof.ts';
 import type { Session } from './users/sessions.ts';
-import type { Caller } from './users/users.ts';
+import type { HsmCaller } from './users/users.ts';
 
 const beforeLogin = [
   'info',
@@ -258,7 +258,7 @@ export class ClientConnections {
 
   async #login(
     { user, password, alone }: RequestOf<'login'>,
-    caller: Caller,
+    caller: HsmCaller,
     socket: TLSSocket,
     end: () => void,
   ): Promise<Session> {

@@ -3,9 +3,9 @@
  * leaving it drops them.
  */
 import type { Socket } from 'node:net';
-import type { HostRequest, Mark } from './client/host-link.ts';
+import type { HostRequest, RollbackMark } from './client/host-link.ts';
 import type { AuditLog } from './files/audit-log.ts';
-import type { Store } from './files/store.ts';
+import type { HsmStore } from './files/store.ts';
 import type { Superblock } from './files/superblock.ts';
 import { TamperWatch } from './files/tamper-watch.ts';
 import type { Vault } from './files/vault.ts';
@@ -22,7 +22,7 @@ export type StartRequest = HostRequest<'start'>;
 /** The components that are available without the storage key. */
 export interface HsmParts {
   readonly start: StartRequest;
-  readonly store: Store;
+  readonly store: HsmStore;
   readonly audit: AuditLog;
   readonly peers: PeerLinks;
 }
@@ -62,7 +62,7 @@ interface Open {
 
 export interface HostHooks {
   /** Sends a rollback mark to the host. */
-  mark(mark: Mark): Promise<unknown>;
+  mark(mark: RollbackMark): Promise<unknown>;
   changed(state: HsmState): void;
   /** The status has changed, but not the state. */
   deviceChanged?(): void;

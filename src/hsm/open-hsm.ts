@@ -1,27 +1,27 @@
 /** Assembles the parts of an unlocked HSM, and closes them. */
 
 import { signWith } from './certificates.ts';
-import type { Mark } from './client/host-link.ts';
+import type { RollbackMark } from './client/host-link.ts';
 import type { Vault } from './files/vault.ts';
-import { Device, type DeviceHooks } from './keys/device.ts';
+import { DeviceClient, type DeviceHooks } from './keys/device.ts';
 import { Keys } from './keys/keys.ts';
 import { Restrictions } from './keys/restrictions.ts';
 import { UseCounts } from './keys/use-counts.ts';
 import type { Hsm } from './operations/operation.ts';
-import { RollbackMark } from './rollback-mark.ts';
+import { RollbackMarkWriter } from './rollback-mark.ts';
 import { UnlockedHsm, type UnlockedHsmParts } from './unlocked-hsm.ts';
 import { Users } from './users/users.ts';
 
 export interface OpenParts extends Pick<UnlockedHsmParts, 'ids' | 'audit' | 'peers' | 'sessions'> {
   /** Sends a rollback mark to the host. */
-  readonly mark: (mark: Mark) => Promise<unknown>;
+  readonly mark: (mark: RollbackMark) => Promise<unknown>;
   readonly device: DeviceHooks;
 }
 
 /** Creates the services that operations use, and starts signing the audit log. The vault must already be loaded. */
 export function openHsm(vault: Vault, { mark, device, ...parts }: OpenParts): Hsm {
   const { audit, peers, sessions } = parts;
-  const rollbackMark = new RollbackMark(
+  const rollbackMark = new RollbackMarkWriter(
     () => ({ ...vault.store.log.end, changes: vault.sequence(vault.hsmId) }),
     mark,
   );
@@ -42,7 +42,7 @@ export function openHsm(vault: Vault, { mark, device, ...parts }: OpenParts): Hs
     users: new Users(hsm),
     keys,
     restrictions: new Restrictions(hsm, keys),
-    device: new Device(hsm, device),
+    device: new DeviceClient(hsm, device),
   };
 }
 

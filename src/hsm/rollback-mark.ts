@@ -2,17 +2,17 @@
  * The rollback mark that the host stores for this HSM: the number of records in its log. If the store is replaced by an
  * older copy, the next start finds fewer records than the mark.
  */
-import type { Mark } from './client/host-link.ts';
+import type { RollbackMark } from './client/host-link.ts';
 
 /** Sends marks to the host one at a time. Each covers all earlier records, so concurrent commits can share one. */
-export class RollbackMark {
-  readonly #current: () => Mark;
-  readonly #send: (mark: Mark) => Promise<unknown>;
+export class RollbackMarkWriter {
+  readonly #current: () => RollbackMark;
+  readonly #send: (mark: RollbackMark) => Promise<unknown>;
   /** Records in the mark that the host has stored. */
   #stored = -1;
   #sending: Promise<void> | undefined;
 
-  constructor(current: () => Mark, send: (mark: Mark) => Promise<unknown>) {
+  constructor(current: () => RollbackMark, send: (mark: RollbackMark) => Promise<unknown>) {
     this.#current = current;
     this.#send = send;
   }

@@ -18,7 +18,7 @@ import { newKey } from './certificates.ts';
 import type { HostReply, HostRequest } from './client/host-link.ts';
 import { AuditLog } from './files/audit-log.ts';
 import { isKeyOf, openStore, openWithHostSecret, stateAfterOpening } from './files/open-store.ts';
-import { Store, type StoreFiles } from './files/store.ts';
+import { HsmStore, type StoreFiles } from './files/store.ts';
 import { isAuthentic, type Superblock } from './files/superblock.ts';
 import { tamperAnswerFor } from './files/tamper-watch.ts';
 import { type Change, Vault } from './files/vault.ts';
@@ -121,7 +121,7 @@ export class HsmStateMachine {
     const { files, log } = this.#options;
     let facts: Superblock | undefined;
     try {
-      const store = new Store(files, () => audit.head);
+      const store = new HsmStore(files, () => audit.head);
       facts = store.facts;
       const audit = new AuditLog(files.audit);
       const peers = new PeerLinks(createPeerLinkHandlers(this.#replicaHooks(start)), log);
@@ -277,7 +277,7 @@ export class HsmStateMachine {
     }
   }
 
-  #bootstrap({ bootstrap, mode }: StartRequest, store: Store): void {
+  #bootstrap({ bootstrap, mode }: StartRequest, store: HsmStore): void {
     valueAt(modes, mode, 'mode');
     if (bootstraps[bootstrap] !== 'first') {
       this.#lifecycle.close(bootstraps[bootstrap] === 'join' ? 'joining' : 'restoring');

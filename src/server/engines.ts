@@ -29,7 +29,7 @@ export interface EnginesOptions {
   readonly liveness?: LivenessTimes;
 }
 
-interface Engine {
+interface EngineProcess {
   readonly child: Child;
   readonly liveness: Liveness;
   starts: number;
@@ -50,7 +50,7 @@ const GRACE_MS = 1_000;
  */
 export class Engines {
   readonly #options: EnginesOptions;
-  readonly #engines: Readonly<Record<Lane, Engine>>;
+  readonly #engines: Readonly<Record<Lane, EngineProcess>>;
   #peering = false;
   #stopping = false;
 
@@ -93,7 +93,7 @@ export class Engines {
     if (this.#stopping) for (const lane of lanes) this.#engines[lane].child.kill();
   }
 
-  #engine(lane: Lane): Engine {
+  #engine(lane: Lane): EngineProcess {
     const plan: ChildPlan = {
       name: `engine-${lane}`,
       spawn: () => this.#spawn(lane),

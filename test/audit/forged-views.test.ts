@@ -15,8 +15,8 @@ import { authenticator, forget, type Server, START, serve, use, viewRows } from 
 
 describe('forged rows', () => {
   const decrypt = { name: 'Decrypt', uses: [use('s', 1, 1)], time: START + 1 };
-  const holders = async ({ receipts }: Server, topic = keyArn(1)) =>
-    (await receipts(topic)).map(({ holder }) => holder);
+  const holders = async ({ deliveries }: Server, topic = keyArn(1)) =>
+    (await deliveries(topic)).map(({ holder }) => holder);
 
   async function forge(t: TestContext, ...prefixes: readonly string[]) {
     const folder = await temporaryFolder(t);
@@ -120,7 +120,7 @@ describe('forged rows', () => {
     await assert.rejects(third.lastUsage.get(keyArn(2)), /not current/);
   });
 
-  it('include an older receipt that is put back', async (t) => {
+  it('include an older delivery that is put back', async (t) => {
     const { server } = await forge(t);
     const [old] = await server.store.scan('last-usage', 'receipt/', { limit: 1 });
     assert(old);

@@ -108,14 +108,14 @@ test('who received plaintext is known after a kill, after a stop, and after its 
   const first = await serve(t, folder);
   await first.append();
   // The second key is only the source of a ReEncrypt.
-  const receipts = await first.audit.receipts(keyArn(2));
-  assert.equal(receipts.length, 1);
+  const deliveries = await first.audit.deliveries(keyArn(2));
+  assert.equal(deliveries.length, 1);
   await first.end(false);
   const second = await serve(t, folder);
-  assert.deepEqual(await second.audit.receipts(keyArn(2)), receipts);
+  assert.deepEqual(await second.audit.deliveries(keyArn(2)), deliveries);
   await second.end(true);
   const { audit, store, end } = await serve(t, folder);
-  assert.deepEqual(await audit.receipts(keyArn(2)), receipts);
+  assert.deepEqual(await audit.deliveries(keyArn(2)), deliveries);
   const rows = await store.scan('last-usage', '', { limit: 100 });
   await store.commit({
     delete: rows
@@ -127,7 +127,7 @@ test('who received plaintext is known after a kill, after a stop, and after its 
   });
   await end(false);
   const rebuilt = await serve(t, folder);
-  assert.deepEqual(await rebuilt.audit.receipts(keyArn(2)), receipts);
-  assert.deepEqual(await rebuilt.audit.receipts('issued'), []);
+  assert.deepEqual(await rebuilt.audit.deliveries(keyArn(2)), deliveries);
+  assert.deepEqual(await rebuilt.audit.deliveries('issued'), []);
   assert.deepEqual(await rebuilt.count(), expected);
 });

@@ -7,7 +7,7 @@ import type { EventFacts } from '../../src/platform/audit/contract.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
 import { lockholmEvent } from '../../src/platform/audit/lockholm-event.ts';
 import { openSharedAudit } from '../../src/platform/audit/postgres/open-audit.ts';
-import { ISSUED, UNKNOWN_HOLDER } from '../../src/platform/audit/views/receipts.ts';
+import { ISSUED, UNKNOWN_HOLDER } from '../../src/platform/audit/views/deliveries.ts';
 import { ViewRows } from '../../src/platform/audit/views/view-rows.ts';
 import { Leadership } from '../../src/platform/database/leader.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
@@ -81,7 +81,7 @@ it('every node counts each use at once and exactly once, with no leader and with
     assert.equal((await reader.audit.lastUsage.get(keyArn()))?.eventId, id);
     assert.equal((await reader.audit.keyOutputs(keyArn())).plaintexts.get(caller.arn), round);
     assert.equal((await reader.audit.accessKeyUse(caller.accessKeyId ?? ''))?.time, time);
-    assert((await reader.audit.receipts(keyArn())).some(({ lastRead }) => lastRead === time));
+    assert((await reader.audit.deliveries(keyArn())).some(({ lastRead }) => lastRead === time));
   }
 });
 
@@ -127,7 +127,7 @@ it('a removed batch is a gap for the custody report, and a forged row is rebuilt
   await database.query('DROP TRIGGER lose ON lockholm.log_batch');
   const { id } = await b.use();
   assert.deepEqual(
-    (await a.audit.receipts(ISSUED)).map(({ holder }) => holder),
+    (await a.audit.deliveries(ISSUED)).map(({ holder }) => holder),
     [UNKNOWN_HOLDER],
   );
   a.lead();
@@ -142,7 +142,7 @@ for (const prefix of ['receipt/', 'usage/', 'access-key/', 'handed/'])
     const { a, b, database, stored } = await cluster(t);
     const { audit } = b;
     const read = async () => [
-      await audit.receipts(keyArn()),
+      await audit.deliveries(keyArn()),
       await audit.lastUsage.get(keyArn()),
       await audit.accessKeyUse(caller.accessKeyId ?? ''),
       await audit.keyOutputs(keyArn()),
@@ -155,7 +155,7 @@ for (const prefix of ['receipt/', 'usage/', 'access-key/', 'handed/'])
     await database.query(`DELETE FROM lockholm.stored_row WHERE id LIKE '${prefix}%'`);
     // The first read of the damage starts the rebuild, during which the other rows can be refused too.
     if (prefix === 'receipt/')
-      assert.match(JSON.stringify(await audit.receipts(keyArn())), /"holder":"unknown"/);
+      assert.match(JSON.stringify(await audit.deliveries(keyArn())), /"holder":"unknown"/);
     else assert.equal(await tryRead(), 'RowError');
     const latest = (found: unknown) => (Array.isArray(found) ? [found[0].at(-1), ...found.slice(1)] : found);
     await until(async () => isDeepStrictEqual(latest(await tryRead()), latest(genuine)));
@@ -200,5 +200,5 @@ it('retention waits while it is paused, and views and declarations outlive it', 
   await until(async () => a.journal.first > 0);
   assert.deepEqual(await b.declarations.all(), [{ id: declared.id, time: declared.time }]);
   assert.equal((await b.audit.keyOutputs(keyArn())).plaintexts.get(caller.arn), 3);
-  assert.deepEqual(await b.audit.receipts(ISSUED), []);
+  assert.deepEqual(await b.audit.deliveries(ISSUED), []);
 });

@@ -9,7 +9,7 @@ import { openJournal } from '../../src/platform/audit/journal/journal.ts';
 import { readJournalFiles } from '../../src/platform/audit/journal/read-files.ts';
 import { repairSegment } from '../../src/platform/audit/journal/repair.ts';
 import { HEADER_SIZE, segmentPath, segmentsAmong } from '../../src/platform/audit/journal/segment-file.ts';
-import { ISSUED, UNKNOWN_HOLDER } from '../../src/platform/audit/views/receipts.ts';
+import { ISSUED, UNKNOWN_HOLDER } from '../../src/platform/audit/views/deliveries.ts';
 import vectors from '../vectors/journal-segments.json' with { type: 'json' };
 import { collect, event, NODE, temporaryFolder } from './sample.ts';
 import { START, serve } from './views-server.ts';
@@ -52,7 +52,7 @@ test('records of past uses that are derived from a lost entry have a gap up to t
   await first.close();
   const rebuilt = await serve(t, folder, 'without rows');
   assert.deepEqual(
-    (await rebuilt.receipts(ISSUED)).map(({ holder, last }) => [holder, last]),
+    (await rebuilt.deliveries(ISSUED)).map(({ holder, last }) => [holder, last]),
     [[UNKNOWN_HOLDER, START + 1]],
   );
 });

@@ -5,7 +5,7 @@ import { hash } from 'node:crypto';
 import { cp, mkdir, writeFile } from 'node:fs/promises';
 import { after, test } from 'node:test';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
-import { readRestoreMark } from '../../src/backup/restore/mark.ts';
+import { readPendingRestore } from '../../src/backup/restore/pending-restore.ts';
 import { verifyBucket, verifyCiphertext } from '../../src/backup/verify-bucket.ts';
 import { callUnchecked } from '../../src/cli/operator-client.ts';
 import { encodeDocument } from '../../src/engine/seal/document.ts';
@@ -272,7 +272,7 @@ test('an HSM cluster, and objects that are in a bucket themselves, are backed up
     ...objectsIn(moved),
   ]);
   assert.equal(restored.code, 0, restored.stderr);
-  assert.equal((await readRestoreMark(other.path('new')))?.clusters[0]?.clusterId, id);
+  assert.equal((await readPendingRestore(other.path('new')))?.clusters[0]?.clusterId, id);
   await other.use('new', 'repo', { args: objectsIn(moved) });
   await other.operator('PromoteServer', { UpToDate: true });
   assert.ok((await other.s3('GET', '/files/large')).text === body);

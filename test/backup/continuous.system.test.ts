@@ -84,7 +84,8 @@ test('verify names each file that is changed or missing, and a gap makes the res
     assert.deepEqual(await damageOf('copy'), [`${name} is damaged`]);
     await rm(path(`copy/${name}`));
     assert.deepEqual(await damageOf('copy'), [`${name} is missing`]);
-    if (name === gap) assert.equal((await site.restore('gap', undefined, 'copy')).mark.newestPoint, null);
+    if (name === gap)
+      assert.equal((await site.restore('gap', undefined, 'copy')).pendingRestore.newestPoint, null);
     await writeFile(path(`copy/${name}`), bytes);
   }
 });

@@ -62,8 +62,8 @@ async function withPoints(t: TestContext, count: number) {
 test('the loss of the newest point fails verify, and makes the restore a rollback', async (t) => {
   const { folder, restore } = await withPoints(t, 2);
   await folder.remove(pointName(2));
-  const { mark, losses } = await restore();
-  assert.deepEqual([mark.newestPoint, losses], [null, [`${pointName(2)} is missing`]]);
+  const { pendingRestore, losses } = await restore();
+  assert.deepEqual([pendingRestore.newestPoint, losses], [null, [`${pointName(2)} is missing`]]);
   assert.deepEqual((await verifyRepository(folder)).damage, losses);
 });
 

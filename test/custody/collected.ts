@@ -58,7 +58,7 @@ export function reporterOf({ rows, clock }: TestKms, given: Given = {}): Reporte
     erasurePending: async () => false,
     isBucketKeyOpen: () => false,
     keyOutputs: async () => ({ ciphertexts: 0, dataKeys: new Map(), plaintexts: new Map() }),
-    receipts: async () => [],
+    deliveries: async () => [],
     warnings: async () => [],
     checksNoSignatures: () => false,
     hsm: given.hsm ?? noHsms,

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { rootArn } from '../../src/core/ids.ts';
-import { ISSUED, UNKNOWN_HOLDER } from '../../src/platform/audit/views/receipts.ts';
+import { ISSUED, UNKNOWN_HOLDER } from '../../src/platform/audit/views/deliveries.ts';
 import { ACCOUNT, OTHER_ACCOUNT, startKms, type TestKms } from '../support/kms.ts';
 import { overwriteRow } from '../support/rows.ts';
 import { declare, HOST, machine, reporterOf, withCredential } from './collected.ts';
@@ -91,9 +91,9 @@ test('a gap in the journal leaves other accounts unproven for the keys of that t
   const declared = [declare('party', { party: 'partner', kind: 'other-account', owner: 'partner' })];
   const arn = await newKey();
   const withGapUntil = async (last: number) => {
-    const receipts = async (topic: string) =>
+    const deliveries = async (topic: string) =>
       topic === ISSUED ? [{ holder: UNKNOWN_HOLDER, of: '', first: 0, last }] : [];
-    return (await reporterOf(kms, { declared, sources: { receipts } }).ask('partner', arn)).ability;
+    return (await reporterOf(kms, { declared, sources: { deliveries } }).ask('partner', arn)).ability;
   };
   assert.deepEqual([await withGapUntil(kms.clock.time), await withGapUntil(1)], ['not known', 'no']);
 });
@@ -103,7 +103,7 @@ test('a read under the present permissions that has no path is reported as a def
   const read = { holder: `${OTHER_ACCOUNT}/AIDA`, of: 'direct', first: time, last: time, lastRead: time - 5 };
   const isDefect = async (arn: string, changed: number) => {
     const sources = {
-      receipts: async (topic: string) => (topic === arn ? [read] : []),
+      deliveries: async (topic: string) => (topic === arn ? [read] : []),
       permissionsChangedAt: () => changed,
     };
     return /defect in Lockholm/.test((await reporterOf(kms, { sources }).ask('anybody', arn)).notes.join());

@@ -33,7 +33,7 @@ test('a spent budget gives possible access, but only to what that account can re
     await overwriteRow(kms.rows, 'iam', id, { ...bare, id, account: ACCOUNT, name: `link${role}`, trust });
     last = id;
   }
-  const sources = { rows: kms.rows, now: () => 0, sessionKeysSince: () => 0, receipts: async () => [] };
+  const sources = { rows: kms.rows, now: () => 0, sessionKeysSince: () => 0, deliveries: async () => [] };
   for (const maxSteps of [1000, 5]) {
     const [reach, key] = [await Reach.open(sources, maxSteps), keyOf(ACCOUNT, last)];
     const forwards = (await reach.originsOf([key])).get(OUTSIDER);

@@ -6,7 +6,7 @@ import { DAY_MS } from '../../src/core/clock.ts';
 import { rootArn } from '../../src/core/ids.ts';
 import type { Declared } from '../../src/custody/declarations.ts';
 import { declarationsFor } from '../../src/custody/tenant/declarations.ts';
-import { ISSUED, UNKNOWN_HOLDER } from '../../src/platform/audit/views/receipts.ts';
+import { ISSUED, UNKNOWN_HOLDER } from '../../src/platform/audit/views/deliveries.ts';
 import { recordExport } from '../../src/services/kms/export-receipts.ts';
 import { importing, plain } from '../kms/importing.ts';
 import { ACCOUNT, type CallOptions, OTHER_ACCOUNT, startKms } from '../support/kms.ts';
@@ -101,7 +101,7 @@ test('a restore loses the record of later reads', async () => {
 test('sessions and access keys from a gap in the journal can use later keys', async () => {
   const withGap = (last: number): Given => ({
     sources: {
-      receipts: async (topic) =>
+      deliveries: async (topic) =>
         topic === ISSUED ? [{ holder: UNKNOWN_HOLDER, of: '', first: 0, last }] : [],
     },
   });

@@ -42,9 +42,13 @@ const loadedBy = (path: string): string[] =>
     .filter((to) => to.startsWith('.'))
     .map((to) => join(dirname(path), to));
 
-/** Modules that load each other cannot be loaded in both orders: which one is complete first depends on who asks. */
-test('there are no import cycles', () => {
-  const graph = new Map(sourceFiles().map((path) => [path, loadedBy(path)]));
+/** Files that import each other cannot be read one after the other. If they also load each other, the order decides what works. */
+test('there are no import cycles, even through types and dynamic imports', () => {
+  const importedBy = (path: string) =>
+    importsOf(read(path))
+      .filter((to) => to.startsWith('.'))
+      .map((to) => join(dirname(path), to));
+  const graph = new Map(sourceFiles().map((path) => [path, importedBy(path)]));
   const done = new Set<string>();
   const circles: string[] = [];
   const visit = (path: string, trail: readonly string[]): void => {

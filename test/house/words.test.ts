@@ -69,3 +69,22 @@ test('printed text has none of the words that the glossary bans', () => {
   const unusedExemptions = exemptMessages.filter((part) => !found.some((text) => text.includes(part)));
   assert.deepEqual({ unexpected, unusedExemptions }, { unexpected: [], unusedExemptions: [] });
 });
+
+test('a type that is named after a term of the glossary is declared once, and none is named Mark', () => {
+  const terms = [...read('docs/reference/glossary.md').matchAll(/^\| \*\*([^*]+)\*\*/gm)].map(
+    ([, term = '']) => term.toLowerCase().replaceAll(' ', ''),
+  );
+  const types = sourceFiles()
+    .filter((path) => !path.startsWith('src/core/shapes/'))
+    .flatMap((path) =>
+      [...read(path).matchAll(/^(?:export )?(?:class|interface|type) (\w+)/gm)].map(([, name = '']) => ({
+        name,
+        path,
+      })),
+    );
+  const ambiguous = [...Map.groupBy(types, ({ name }) => name.toLowerCase())]
+    .filter(([name, { length }]) => name === 'mark' || (terms.includes(name) && length > 1))
+    .flatMap(([, all]) => all.map(({ name, path }) => `${path}: ${name}`));
+  assert.ok(terms.length > 50);
+  assert.deepEqual(ambiguous, []);
+});

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { PassThrough } from 'node:stream';
 import { type AttributeValues, attributeKind, templateOf } from '../../src/hsm/protocol/attributes.ts';
 import { functions, serveApplication, signatureOf } from '../../src/hsm-bridge/bridge.ts';
-import type { Cluster } from '../../src/hsm-bridge/cluster.ts';
+import type { BridgedCluster } from '../../src/hsm-bridge/cluster.ts';
 import { CKF, CKU_USER, resultName } from '../../src/pkcs11/constants.ts';
 import { Reader } from '../../src/wire/codec.ts';
 import { ALICE } from '../support/hsm-cluster.ts';
@@ -48,7 +48,7 @@ export class TestApplication {
   readonly ended: Promise<void>;
   #hasVersion = false;
 
-  constructor(cluster: Cluster, version = 2) {
+  constructor(cluster: BridgedCluster, version = 2) {
     this.ended = serveApplication(cluster, this.toBridge, this.fromBridge);
     this.toBridge.write(Buffer.of(version));
   }

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { createCipheriv, createHash, generateKeyPairSync, privateDecrypt, randomBytes } from 'node:crypto';
 import { after, test } from 'node:test';
 import { HsmError } from '../../src/hsm/protocol/errors.ts';
-import { Cluster } from '../../src/hsm-bridge/cluster.ts';
+import { BridgedCluster } from '../../src/hsm-bridge/cluster.ts';
 import { CKA, CKG, CKK, CKM, CKO, CKU_USER } from '../../src/pkcs11/constants.ts';
 import { ADMIN, ALICE, TestCluster } from '../support/hsm-cluster.ts';
 import { array, input, mechanism, PIN, ROOMY, TestApplication, template, u32, ulong } from './application.ts';
@@ -209,7 +209,7 @@ test('asking for the size of a wrapped key stores no receipt', async () => {
 });
 
 test('a call that creates a key is not repeated if its reply is lost', async () => {
-  const lossy = new Cluster({
+  const lossy = new BridgedCluster({
     id: hsms.clusterId,
     report: () => undefined,
     members: async () => [

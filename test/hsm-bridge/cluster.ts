@@ -1,10 +1,10 @@
-import { Cluster } from '../../src/hsm-bridge/cluster.ts';
+import { BridgedCluster } from '../../src/hsm-bridge/cluster.ts';
 import type { TestCluster } from '../support/hsm-cluster.ts';
 
 /** Returns the bridge's view of a test's HSMs, and the lines that it logs. Its first login goes to the first HSM. */
-export function bridgeTo(hsms: TestCluster): { readonly cluster: Cluster; readonly log: string[] } {
+export function bridgeTo(hsms: TestCluster): { readonly cluster: BridgedCluster; readonly log: string[] } {
   const log: string[] = [];
-  const cluster = new Cluster({
+  const cluster = new BridgedCluster({
     id: hsms.clusterId,
     members: async () =>
       hsms.hsms.map((hsm) => ({ address: hsm.plan.hsmId, connect: () => hsms.connect(hsm) })),

@@ -139,7 +139,7 @@ test('the server pins a key that all active HSMs have, and none from before acti
   assert.deepEqual(reportedKeys(row, successorOf(inactive)), []);
 });
 
-test('an impostor evades no pin by showing another family or another id', async () => {
+test('a pinned key is enforced even if the peer claims another cluster', async () => {
   process.env.XDG_STATE_HOME = commands.path('pins');
   const check = (address: string, clusterId: string, keys: string, given = {}) =>
     refusal(checkPins({ clusterId, clusterKeys: keys.split(' '), locked: false } as never, address, given));

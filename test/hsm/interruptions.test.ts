@@ -6,7 +6,7 @@ import { after, test } from 'node:test';
 import { publicKeyOfCode } from '../../src/hsm/client/unlock.ts';
 import { StoreFile } from '../../src/hsm/files/file.ts';
 import { encodeValue } from '../../src/hsm/files/objects.ts';
-import { Slot } from '../../src/hsm/files/superblock.ts';
+import { SuperblockSlot } from '../../src/hsm/files/superblock.ts';
 import { modes } from '../../src/hsm/protocol/values.ts';
 import type { Session } from '../../src/hsm/users/sessions.ts';
 import { cutFolder, LocalHsm, type LocalPlan } from '../support/hsm-interruptions.ts';
@@ -151,7 +151,7 @@ test('after an interrupted rewrite the next start erases the old chain', async (
     );
     const slots = (['slot-a', 'slot-b'] as const).map((name) => openSync(cut.path(name), 'r'));
     for (const slot of slots)
-      assert.equal(new Slot(new StoreFile(slot)).block?.log.start, facts?.log.start, `cut ${at}`);
+      assert.equal(new SuperblockSlot(new StoreFile(slot)).block?.log.start, facts?.log.start, `cut ${at}`);
     for (const slot of slots) closeSync(slot);
   });
   hsm.drop();

@@ -97,7 +97,7 @@ test('the id of a former member does not spare an HSM the proof that it joined t
   assert.equal(await refusal(link.call('meet', hello)), 'unavailable');
 });
 
-test('an HSM takes no cluster from a peer that the tenant could still activate', async () => {
+test('an HSM refuses to join a cluster that is not activated', async () => {
   const handlers = createPeerLinkHandlers({ isJoining: () => true } as ReplicaHooks);
   const none = Buffer.alloc(0);
   const receive = async (unlockKey: Buffer) => {

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { encodeValue } from '../../src/hsm/files/objects.ts';
-import { type Facts, Store } from '../../src/hsm/files/store.ts';
+import { type Facts, HsmStore } from '../../src/hsm/files/store.ts';
 import { type Change, Vault } from '../../src/hsm/files/vault.ts';
 import { keyOf } from '../../src/hsm/keys/keys.ts';
 import { HsmError } from '../../src/hsm/protocol/errors.ts';
@@ -18,9 +18,9 @@ after(() => {
 });
 
 /** A store on a disk with space for a limited number of records. */
-class SmallStore extends Store {
+class SmallStore extends HsmStore {
   room = Number.POSITIVE_INFINITY;
-  override append(content: Uint8Array): ReturnType<Store['append']> {
+  override append(content: Uint8Array): ReturnType<HsmStore['append']> {
     if (this.room <= 0) throw new HsmError('full', 'no room');
     this.room -= 1;
     return super.append(content);
@@ -71,7 +71,7 @@ const readBytes = (fd: number, at: number, size: number): Buffer => {
   readSync(fd, out, 0, size, at);
   return out;
 };
-function verified(store: Store) {
+function verified(store: HsmStore) {
   const steps = store.verify();
   for (;;) {
     const { done, value } = steps.next();

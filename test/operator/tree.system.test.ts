@@ -122,7 +122,7 @@ test('the leader builds the tree of a journal whose beginning is gone, and reten
   assert.equal((await site.verify('--all')).code, 3);
 });
 
-test('a new leader does not wait for another interval if entries have waited that long', async (t) => {
+test('a new leader signs an overdue checkpoint at once', async (t) => {
   const site = await setUp(t);
   const intervalMs = 3_600_000;
   for (const hours of [1, 2]) {

@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { closeSync, constants, mkdirSync, openSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { HostLink, type HostReply, type Mark } from '../../src/hsm/client/host-link.ts';
+import { HostLink, type HostReply, type RollbackMark } from '../../src/hsm/client/host-link.ts';
 import { HsmError } from '../../src/hsm/protocol/errors.ts';
 import { type Bootstrap, bootstraps } from '../../src/hsm/protocol/host-messages.ts';
 import { type FromHsm, HOST_SECRET_SIZE, type ToHsm } from '../../src/hsm/protocol/ipc.ts';
@@ -14,7 +14,7 @@ import { hsmFlags, startSandboxed } from '../../src/platform/processes/sandbox.t
 import { makePair } from '../../src/platform/processes/socket-pair.ts';
 
 const MAIN = join(import.meta.dirname, '..', '..', 'src', 'hsm', 'main.ts');
-const NO_MARK: Mark = { records: 0, tag: Buffer.alloc(16), changes: 0 };
+const NO_MARK: RollbackMark = { records: 0, tag: Buffer.alloc(16), changes: 0 };
 
 export interface HsmPlan {
   readonly hsmId: string;
@@ -30,7 +30,7 @@ export interface HsmPlan {
 export class HostedHsm {
   readonly plan: HsmPlan;
   /** The mark that a host would store. */
-  mark: Mark = NO_MARK;
+  mark: RollbackMark = NO_MARK;
   link: HostLink | undefined;
   onPeerLost: (hsmId: string) => void = () => undefined;
   /** The device that the next start names, and its broker. */

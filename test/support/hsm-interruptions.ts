@@ -8,7 +8,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { HsmConnection } from '../../src/hsm/client/connection.ts';
-import type { Mark } from '../../src/hsm/client/host-link.ts';
+import type { RollbackMark } from '../../src/hsm/client/host-link.ts';
 import { unlock } from '../../src/hsm/client/unlock.ts';
 import { lockedParts } from '../../src/hsm/files/open-store.ts';
 import { clusterOperations } from '../../src/hsm/operations/cluster.ts';
@@ -31,14 +31,14 @@ export interface LocalPlan {
   readonly mode?: Mode;
   readonly hsmId?: string;
   readonly bootstrap?: Bootstrap;
-  readonly mark?: Mark;
+  readonly mark?: RollbackMark;
 }
 
 export class LocalHsm {
   static readonly hostSecret = createSecretKey(randomBytes(32));
   readonly plan: LocalPlan;
   readonly machine: HsmStateMachine;
-  mark: Mark;
+  mark: RollbackMark;
   readonly #fds: readonly number[];
 
   constructor(plan: LocalPlan) {

@@ -4,7 +4,7 @@ import { createSecretKey } from 'node:crypto';
 import { closeSync, cpSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { openWithHostSecret } from '../../src/hsm/files/open-store.ts';
-import { Store } from '../../src/hsm/files/store.ts';
+import { HsmStore } from '../../src/hsm/files/store.ts';
 import { Vault } from '../../src/hsm/files/vault.ts';
 import type { HostedHsm } from './hsm-host.ts';
 
@@ -15,7 +15,7 @@ export function copyVault(hsm: HostedHsm): Vault {
   const [log = 0, slotA = 0, slotB = 0] = ['log', 'slot-a', 'slot-b'].map((name) =>
     openSync(join(copy, name), 'r+'),
   );
-  const store = new Store({ log, slotA, slotB }, () => ({ sequence: 0, hash: '' }));
+  const store = new HsmStore({ log, slotA, slotB }, () => ({ sequence: 0, hash: '' }));
   const secret = createSecretKey(readFileSync(hsm.path('host-secret')));
   const key = openWithHostSecret(store.facts?.wraps ?? [], secret);
   const vault = new Vault(hsm.plan.hsmId, store);

@@ -11,7 +11,7 @@ import { completeRestore } from '../../platform/database/postgres/loader.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { joinChanges } from '../../platform/database/table.ts';
-import { restoreMarkPath } from '../../platform/files/data-files.ts';
+import { pendingRestorePath } from '../../platform/files/data-files.ts';
 import { syncFolder } from '../../platform/files/durable-file.ts';
 import { recipientAt, recipientTable } from '../../platform/service/custodians/recipients.ts';
 import { isoTime } from '../../platform/service/operator/shapes.ts';
@@ -21,7 +21,7 @@ import type { ClusterImages } from '../../services/cloudhsm/index.ts';
 import type { VolumeClient } from '../../volume-host/client.ts';
 import { backupTable, listBackups, withPoint } from '../record.ts';
 import { settleHostedVolumes, settleVolumes } from '../volumes/restore.ts';
-import type { RestoreMark } from './mark.ts';
+import type { PendingRestore } from './pending-restore.ts';
 import { RESTORE_ROW, restoreTable } from './suspension.ts';
 
 export interface FinishParts extends EventParts {
@@ -35,18 +35,18 @@ export interface FinishParts extends EventParts {
 export const unknownBackupsId = (restore: string): string => `unknown-${restore}`;
 
 /** Suspends all accounts, recreates the HSMs, and records the restore in the log of each account. */
-export async function finishRestore(mark: RestoreMark, parts: FinishParts): Promise<void> {
+export async function finishRestore(pendingRestore: PendingRestore, parts: FinishParts): Promise<void> {
   const { rows, clock } = parts;
   const before = await rows.get(restoreTable, RESTORE_ROW);
-  // An earlier start may have been killed between the commit and the removal of the mark.
-  if (before?.value.id !== mark.id) {
-    const { id, time, newestPoint } = mark;
+  // An earlier start may have been killed between the commit and the removal of the pending restore.
+  if (before?.value.id !== pendingRestore.id) {
+    const { id, time, newestPoint } = pendingRestore;
     const started = clock.now();
     const postdatedKeys: string[] = [];
     for await (const key of scanAll(rows, accessKeyTable, ''))
       if (key.value.created >= started) postdatedKeys.push(key.id);
     const accounts = await Array.fromAsync(scanAll(rows, accountTable, ''));
-    const clusters = await parts.clusters.restore(mark.clusters);
+    const clusters = await parts.clusters.restore(pendingRestore.clusters);
     const change = joinChanges(
       restoreTable.upsert(RESTORE_ROW, before, {
         id,
@@ -56,20 +56,20 @@ export async function finishRestore(mark: RestoreMark, parts: FinishParts): Prom
         postdatedKeys,
         promoted: 'no',
       }),
-      // An account that an earlier rollback suspended keeps that mark, so that `promote` does not resume it.
+      // An account that an earlier rollback suspended keeps that suspension, so that `promote` does not resume it.
       accounts.map((row) => accountTable.update(row, { suspendedBy: id, ...row.value })),
-      await backupRecords(mark, started, parts),
+      await backupRecords(pendingRestore, started, parts),
       clusters.change,
       await beginNewLog(rows),
       await Array.fromAsync(withdrawAnnouncements(rows, time)),
-      await (mark.store === undefined
+      await (pendingRestore.store === undefined
         ? settleVolumes(rows, parts.volumeHost, started)
-        : settleHostedVolumes(rows, mark, started)),
+        : settleHostedVolumes(rows, pendingRestore, started)),
     );
     const facts = { restore: id, restoredTo: isoTime(time), isRollback: newestPoint === null };
     const own = encodeServerEvent(parts, 'RestoreCompleted', {
       ...facts,
-      backup: mark.backup,
+      backup: pendingRestore.backup,
       hsmClustersLost: clusters.lost,
     });
     const copies = accounts.map(({ value }) =>
@@ -79,10 +79,10 @@ export async function finishRestore(mark: RestoreMark, parts: FinishParts): Prom
   }
 }
 
-/** Removes the mark, and lets the other nodes start. The services MUST have started, and so have claimed the bucket. */
-export async function endRestore({ id }: RestoreMark, data: string, database?: Queryable): Promise<void> {
+/** Removes the pending restore, and lets the other nodes start. The services MUST have started, and so have claimed the bucket. */
+export async function endRestore({ id }: PendingRestore, data: string, database?: Queryable): Promise<void> {
   if (database !== undefined) await completeRestore(database, id);
-  await rm(restoreMarkPath(data));
+  await rm(pendingRestorePath(data));
   await syncFolder(data);
 }
 
@@ -96,26 +96,35 @@ async function* withdrawAnnouncements(rows: Rows, time: number): AsyncGenerator<
 
 /** A backup cannot contain the record of its own completion, nor of later backups. */
 async function backupRecords(
-  mark: RestoreMark,
+  pendingRestore: PendingRestore,
   now: number,
   { rows, domainKeys }: FinishParts,
 ): Promise<readonly RowsChange[]> {
   const known = await listBackups(rows);
-  const held = { domainKeys, clusters: mark.clusters };
-  const base = { created: mark.time, status: 'Complete' } as const;
-  const unknown = unknownBackupsId(mark.id);
-  const provider = isBucketUrl(mark.path) && { provider: mark.path };
+  const held = { domainKeys, clusters: pendingRestore.clusters };
+  const base = { created: pendingRestore.time, status: 'Complete' } as const;
+  const unknown = unknownBackupsId(pendingRestore.id);
+  const provider = isBucketUrl(pendingRestore.path) && { provider: pendingRestore.path };
   return [
     ...known
       .filter(({ value }) => value.status === 'Running')
       .map((row) =>
         backupTable.update(row, withPoint({ ...row.value, status: 'Complete', completed: now }, held)),
       ),
-    known.some(({ id }) => id === mark.backup)
+    known.some(({ id }) => id === pendingRestore.backup)
       ? {}
       : backupTable.insert(
-          mark.backup,
-          withPoint({ ...base, id: mark.backup, kind: 'repository', path: mark.path, ...provider }, held),
+          pendingRestore.backup,
+          withPoint(
+            {
+              ...base,
+              id: pendingRestore.backup,
+              kind: 'repository',
+              path: pendingRestore.path,
+              ...provider,
+            },
+            held,
+          ),
         ),
     backupTable.insert(
       unknown,

@@ -27,7 +27,7 @@ import {
   journalPath,
   laterCallsPath,
   nodePath,
-  restoreMarkPath,
+  pendingRestorePath,
   storePath,
 } from '../../platform/files/data-files.ts';
 import { openDataFolder } from '../../platform/files/data-folder.ts';
@@ -48,13 +48,13 @@ import { hasDisks, type RestoredVolumes, restoreVolumes } from '../volumes/resto
 import type { WantedContent, WantedRef } from './content.ts';
 import { findWanted, restoreContent } from './content.ts';
 import { toLaterCall } from './later-calls.ts';
-import type { RestoreMark } from './mark.ts';
-import { markProof } from './mark.ts';
+import type { PendingRestore } from './pending-restore.ts';
+import { restoreProof } from './pending-restore.ts';
 import type { RestorePlan } from './plan.ts';
 import { lastCompleteTime, planRestore } from './plan.ts';
 import { TargetBucket } from './target-bucket.ts';
 import { syncTree, TargetFiles } from './target-files.ts';
-import { markInPlace, moveRows, requireNoLocalData, restoreInPlace } from './target-store.ts';
+import { moveRows, pendingInPlace, requireNoLocalData, restoreInPlace } from './target-store.ts';
 import { TargetVolumes } from './target-volumes.ts';
 
 export interface RestoreOptions {
@@ -81,7 +81,7 @@ export interface RestoreOptions {
 }
 
 export interface Restored {
-  readonly mark: RestoreMark;
+  readonly pendingRestore: PendingRestore;
   readonly losses: readonly string[];
   readonly volumeTimes?: RestoredVolumes['volumeTimes'];
   /** Whether the rows have volumes or snapshots whose content was left on their host. */
@@ -118,15 +118,21 @@ export async function restoreBackup(options: RestoreOptions): Promise<Restored> 
     await openDataFolder(partial);
     const restored = inPlace
       ? {
-          mark: await markInPlace(repositoryOf(options), backup, assertDefined(options.at, 'time')),
+          pendingRestore: await pendingInPlace(
+            repositoryOf(options),
+            backup,
+            assertDefined(options.at, 'time'),
+          ),
           losses: [],
         }
       : await fill(options, partial, bucket, volumes);
-    await writeFile(restoreMarkPath(partial), `${canonicalJson(restored.mark)}\n`, { mode: 0o600 });
+    await writeFile(pendingRestorePath(partial), `${canonicalJson(restored.pendingRestore)}\n`, {
+      mode: 0o600,
+    });
     await syncTree(partial);
     await volumes?.finish();
-    if (database && inPlace) await restoreInPlace(database, restored.mark, options.tables);
-    else if (database) await moveRows(partial, database, restored.mark);
+    if (database && inPlace) await restoreInPlace(database, restored.pendingRestore, options.tables);
+    else if (database) await moveRows(partial, database, restored.pendingRestore);
     // This replaces an empty folder, but fails for any other (rename(2)).
     await rename(partial, data);
     await syncFolder(dirname(data));
@@ -221,9 +227,9 @@ async function restorePoint(
       ? []
       : await saveLaterCalls(repository, point.hasChanges ? plan.target : plan.snapshot, files.folder);
   const isNewest = at === undefined && !point.isLone && plan.damage.length === 0;
-  const proofs = [plan.snapshot, plan.target, ...later].map((archive) => markProof(proofRow(archive)));
+  const proofs = [plan.snapshot, plan.target, ...later].map((archive) => restoreProof(proofRow(archive)));
   return {
-    mark: {
+    pendingRestore: {
       format: 2,
       id: randomUUID(),
       backup: point.repository,

@@ -12,9 +12,9 @@ import type { Authorizer } from '../../platform/auth/authorizer.ts';
 import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { settingTable } from '../../platform/database/table.ts';
-import type { RestoreMark } from './mark.ts';
+import type { PendingRestore } from './pending-restore.ts';
 
-export interface RestoreRecord extends Pick<RestoreMark, 'id' | 'time' | 'newestPoint'> {
+export interface RestoreRecord extends Pick<PendingRestore, 'id' | 'time' | 'newestPoint'> {
   /** The time of the first start, in milliseconds since the epoch. */
   readonly started: number;
   /** Restored access keys that look newer than `started`, because a clock was wrong. */

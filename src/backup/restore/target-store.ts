@@ -1,6 +1,6 @@
 /**
  * Restores into PostgreSQL. The command loads the rows. The journal needs the seal, and must not be taken on trust from
- * the database, so it waits in a folder with the restore's mark until the first node starts there.
+ * the database, so it waits in a folder with the pending restore until the first node starts there.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -27,7 +27,7 @@ import { segmentId, segmentTable } from '../nodes/records.ts';
 import type { Point } from '../repository/point.ts';
 import { type Repository, readIdentity } from '../repository/repository.ts';
 import type { WantedContent } from './content.ts';
-import { type RestoreMark, readRestoreMark } from './mark.ts';
+import { type PendingRestore, readPendingRestore } from './pending-restore.ts';
 
 /** Rejects with BackupError if the backup has anything that only a data folder can hold. */
 export async function requireNoLocalData(
@@ -58,7 +58,7 @@ export async function requireNoLocalData(
 }
 
 /** Moves the rows of a restored folder into an empty database. */
-export async function moveRows(folder: string, database: Database, { id }: RestoreMark): Promise<void> {
+export async function moveRows(folder: string, database: Database, { id }: PendingRestore): Promise<void> {
   await using closing = new AsyncDisposableStack();
   closing.defer(async () => {
     for (const suffix of ['', '-wal', '-shm']) await rm(storePath(folder) + suffix, { force: true });
@@ -80,15 +80,23 @@ const KEPT_IN_PLACE: readonly Table<object>[] = [
   segmentTable,
 ];
 
-/** Returns the mark for a database that PostgreSQL has put back to `time`. */
-export async function markInPlace(repository: Repository, path: string, time: number): Promise<RestoreMark> {
+/** Returns the pending restore for a database that PostgreSQL has put back to `time`. */
+export async function pendingInPlace(
+  repository: Repository,
+  path: string,
+  time: number,
+): Promise<PendingRestore> {
   const { id: backup } = await readIdentity(repository);
   const nothing = { newestPoint: null, clusters: [], proofs: [] };
   return { format: 2, id: randomUUID(), backup, path, time, store: 'in-place', ...nothing };
 }
 
 /** Removes what no backup would have had, such as console sessions, and makes nodes wait for the restore. */
-export const restoreInPlace = (database: Database, { id }: RestoreMark, tables: readonly Table<object>[]) =>
+export const restoreInPlace = (
+  database: Database,
+  { id }: PendingRestore,
+  tables: readonly Table<object>[],
+) =>
   markRestored(
     database,
     id,
@@ -102,16 +110,17 @@ export const restoreInPlace = (database: Database, { id }: RestoreMark, tables: 
  * belongs to the restore of another store.
  */
 export async function awaitsRestore(data: string, database: Database | undefined): Promise<boolean> {
-  const [mark, last] = [await readRestoreMark(data), database && (await lastRestore(database))];
-  if (mark === undefined) return last?.isComplete === false;
-  if (database === undefined ? mark.store === undefined : last?.id === mark.id) return false;
+  const [pendingRestore, last] = [await readPendingRestore(data), database && (await lastRestore(database))];
+  if (pendingRestore === undefined) return last?.isComplete === false;
+  if (database === undefined ? pendingRestore.store === undefined : last?.id === pendingRestore.id)
+    return false;
   throw new BackupError(
     'target',
     `${data} completes the restore of another database: start it with the --store that it was restored with`,
   );
 }
 
-/** Moves a restored folder's journal into the database. The restore's mark MUST have been verified. */
+/** Moves a restored folder's journal into the database. The pending restore MUST have been verified. */
 export async function moveJournal(
   data: string,
   database: Database,

@@ -18,7 +18,7 @@ import { BLOCK_SIZE } from '../../volume-host/layout.ts';
 import { ignoreDamage } from '../errors.ts';
 import { readCopy } from '../repository/copies.ts';
 import { copyName, type Repository } from '../repository/repository.ts';
-import type { RestoreMark } from '../restore/mark.ts';
+import type { PendingRestore } from '../restore/pending-restore.ts';
 import { blockPath, type Capture, captureTable, Manifest } from './capture.ts';
 import { listCaptures } from './captures.ts';
 
@@ -147,7 +147,7 @@ export async function settleVolumes(
 /** Like `settleVolumes`, for nodes. No host is asked, because keys must be restored while it is down or serves another database. */
 export async function settleHostedVolumes(
   rows: Rows,
-  { volumeHost, newestPoint }: RestoreMark,
+  { volumeHost, newestPoint }: PendingRestore,
   now: number,
 ): Promise<readonly RowsChange[]> {
   const complete = (await listDisks(rows)).filter(({ hasContent }) => hasContent);

@@ -100,7 +100,7 @@ const ADVICE_FOR_FOLDER =
 const ADVICE_FOR_DATABASE =
   'or its database was put back. Restore the repository into a new database; to keep this state instead, run lockholm backup restore --in-place';
 
-/** Like `readHead`, but rejects with BackupError `behind` if this server must not follow that point. */
+/** Reads the newest point. Rejects with BackupError `behind` if it is ahead of this server's data. */
 export async function readOwnHead(repository: Repository, parts: SessionParts) {
   const { source, path } = parts;
   const { id, head } = await readHead(repository, source);

@@ -4,7 +4,7 @@ import { printable } from '../../core/printable.ts';
 import type { EventSummary } from '../../platform/audit/event-summary.ts';
 
 export function eventLine(event: EventSummary): string {
-  const mark = operatorMark(event);
+  const mark = operatorLabel(event);
   const parts = [
     new Date(event.Time).toISOString(),
     event.Account,
@@ -19,7 +19,7 @@ export function eventLine(event: EventSummary): string {
 }
 
 /** Describes how a caller's credentials go back to the operator. */
-export function operatorMark({
+export function operatorLabel({
   AccessKeyId,
   OperatorCredential: origin,
 }: Pick<EventSummary, 'AccessKeyId' | 'OperatorCredential'>): string | undefined {

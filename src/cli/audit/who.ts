@@ -13,7 +13,7 @@ import { entriesOfPerson } from '../person-filter.ts';
 import { addServerOptions } from '../program.ts';
 import { type FilterOptions, makeFilter } from './filter.ts';
 import { readJournal } from './journal.ts';
-import { operatorMark } from './line.ts';
+import { operatorLabel } from './line.ts';
 import { addJournalAdvice } from './tail.ts';
 import { TenantLog } from './tenant-log.ts';
 
@@ -68,7 +68,7 @@ const cells = (user: User): readonly string[] => [
   Object.entries(user.Operations)
     .map(([name, count]) => `${name} ${count}`)
     .join(', '),
-  operatorMark(user) ?? '-',
+  operatorLabel(user) ?? '-',
 ];
 
 /** Returns the callers of a subject, most frequent first. Rejects with a Failure for an unknown one. */

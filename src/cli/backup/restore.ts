@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { InvalidArgumentError } from 'commander';
 import { bucketRepository } from '../../backup/repository/bucket.ts';
-import type { RestoreMark } from '../../backup/restore/mark.ts';
+import type { PendingRestore } from '../../backup/restore/pending-restore.ts';
 import { printable } from '../../core/printable.ts';
 import { isBucketUrl } from '../../platform/bucket/settings.ts';
 import { isoTime } from '../../platform/service/operator/shapes.ts';
@@ -91,7 +91,7 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
         shown = losses.length;
       };
       const {
-        mark,
+        pendingRestore,
         losses,
         lastComplete,
         volumeTimes = {},
@@ -128,14 +128,14 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
         );
       if (json)
         printJson({
-          BackupId: mark.backup,
+          BackupId: pendingRestore.backup,
           Data: data,
-          RestoredTo: isoTime(mark.time),
-          Rollback: mark.newestPoint === null,
+          RestoredTo: isoTime(pendingRestore.time),
+          Rollback: pendingRestore.newestPoint === null,
           Losses: losses,
           Volumes,
         });
-      else print(nextSteps(mark, seal, options, repeatedFlags(self)).join('\n'));
+      else print(nextSteps(pendingRestore, seal, options, repeatedFlags(self)).join('\n'));
       if (losses.length > 0) process.exitCode = EXIT_INCOMPLETE;
     });
 }
@@ -155,7 +155,7 @@ function parseInstant(given: string): number {
 }
 
 function nextSteps(
-  { newestPoint, path, time, seal: generation, store }: RestoreMark,
+  { newestPoint, path, time, seal: generation, store }: PendingRestore,
   seal: string,
   options: Options,
   flags: string,

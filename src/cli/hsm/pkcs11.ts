@@ -5,7 +5,7 @@ import { type Command, Option } from 'commander';
 import { TokenBucket } from '../../core/token-bucket.ts';
 import { addressText } from '../../hsm/client/address.ts';
 import { serveApplication } from '../../hsm-bridge/bridge.ts';
-import { Cluster } from '../../hsm-bridge/cluster.ts';
+import { BridgedCluster } from '../../hsm-bridge/cluster.ts';
 import { chooseSocketPath, listenPrivately } from '../local-socket.ts';
 import { print, printJson, printNotice, quoteForShell } from '../output.ts';
 import { connectToHsm, withAnyHsm } from './connect.ts';
@@ -41,12 +41,12 @@ export function registerPkcs11(hsm: Command): void {
 }
 
 /** Rejects with a Failure unless an HSM can be used now. All others must then belong to the same cluster. */
-async function openCluster(given: Selection): Promise<Cluster> {
+async function openCluster(given: Selection): Promise<BridgedCluster> {
   const id = await withAnyHsm(given, async ({ connection }) => connection.peer.clusterId);
   const selection = { ...given, clusterId: id };
   let targets = await targetsOf(selection);
   const log = new TokenBucket(LOG_RATE);
-  return new Cluster({
+  return new BridgedCluster({
     id,
     async members() {
       // The server knows of replaced HSMs, but the others must stay usable while it is down.
@@ -62,7 +62,7 @@ async function openCluster(given: Selection): Promise<Cluster> {
   });
 }
 
-async function serveSocket(cluster: Cluster, { socket, json }: Options): Promise<void> {
+async function serveSocket(cluster: BridgedCluster, { socket, json }: Options): Promise<void> {
   const path = await chooseSocketPath(cluster.id, socket);
   const clients = new Set<Socket>();
   const server = createServer((client) => {

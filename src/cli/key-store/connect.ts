@@ -6,7 +6,7 @@ import { ADMIN } from '../hsm/cluster-profile.ts';
 import { abandonTask, addTaskOptions, finishTask, showStep, withTaskLock } from '../task.ts';
 import { type AdminOptions, type AsAdmin, adminSessions, PASSWORD_HELP, resetKmsUser } from './cluster.ts';
 import { connectExternal, findExternalStore, printStore } from './external.ts';
-import { disconnectStore, requireStore, type Store, settledStore, storeResult } from './store.ts';
+import { type DescribedKeyStore, disconnectStore, requireStore, settledStore, storeResult } from './store.ts';
 
 export function registerConnect(keyStore: Command): void {
   const command = keyStore
@@ -32,7 +32,11 @@ export function registerConnect(keyStore: Command): void {
 }
 
 /** Gives `kmsuser` a new password, passes that to KMS, and waits until the store is connected. */
-export async function connectStore(api: ApiClient, name: string, asAdmin: AsAdmin): Promise<Store> {
+export async function connectStore(
+  api: ApiClient,
+  name: string,
+  asAdmin: AsAdmin,
+): Promise<DescribedKeyStore> {
   const before = await settledStore(api, name);
   if (before.ConnectionState === 'CONNECTED') return before;
   const { CustomKeyStoreId } = before;

@@ -16,7 +16,7 @@ import { writeState } from '../user-state.ts';
 import { adminSessions, describeCluster, PASSWORD_HELP } from './cluster.ts';
 import { connectStore } from './connect.ts';
 import { type ClusterOptions, findOrCreateCluster, requireDevice, setUpCluster } from './new-cluster.ts';
-import { findStore, type Store, storeResult } from './store.ts';
+import { type DescribedKeyStore, findStore, storeResult } from './store.ts';
 
 export function registerCreate(keyStore: Command): void {
   const command = keyStore
@@ -72,7 +72,7 @@ async function createStore(
   name: string,
   options: ClusterOptions,
   unfinished: string,
-): Promise<Store> {
+): Promise<DescribedKeyStore> {
   const found = await findStore(api, name);
   if (found !== undefined && options.device !== undefined)
     requireDevice(await describeCluster(api, found.CloudHsmClusterId), options.device);

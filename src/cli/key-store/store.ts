@@ -7,13 +7,13 @@ import { Failure } from '../failure.ts';
 import { requireClusterId } from '../hsm/cluster-profile.ts';
 import { allPages, ignoreError, poll, showStep, type TaskResult } from '../task.ts';
 
-export type Store = kms.CustomKeyStoresListEntry & {
+export type DescribedKeyStore = kms.CustomKeyStoresListEntry & {
   readonly CustomKeyStoreId: string;
   readonly CustomKeyStoreName: string;
   readonly CloudHsmClusterId: string;
 };
 
-export async function findStore(api: ApiClient, name: string): Promise<Store | undefined> {
+export async function findStore(api: ApiClient, name: string): Promise<DescribedKeyStore | undefined> {
   const answer = await api
     .call(kms, 'DescribeCustomKeyStores', { CustomKeyStoreName: name })
     .catch(ignoreError('CustomKeyStoreNotFoundException'));
@@ -30,7 +30,7 @@ export async function findStore(api: ApiClient, name: string): Promise<Store | u
   );
 }
 
-export async function requireStore(api: ApiClient, name: string): Promise<Store> {
+export async function requireStore(api: ApiClient, name: string): Promise<DescribedKeyStore> {
   const store = await findStore(api, name);
   if (store !== undefined) return store;
   throw new Failure(
@@ -39,7 +39,7 @@ export async function requireStore(api: ApiClient, name: string): Promise<Store>
 }
 
 /** Waits until the store is neither connecting nor disconnecting. */
-export const settledStore = (api: ApiClient, name: string): Promise<Store> =>
+export const settledStore = (api: ApiClient, name: string): Promise<DescribedKeyStore> =>
   poll(
     () => requireStore(api, name),
     ({ ConnectionState: state, CloudHsmClusterId: id }) =>
@@ -49,7 +49,7 @@ export const settledStore = (api: ApiClient, name: string): Promise<Store> =>
   );
 
 /** Resolves when the HSMs have discarded the password that KMS had. */
-export async function disconnectStore(api: ApiClient, store: Store): Promise<Store> {
+export async function disconnectStore(api: ApiClient, store: DescribedKeyStore): Promise<DescribedKeyStore> {
   const { CustomKeyStoreId, CustomKeyStoreName: name, ConnectionState: state } = store;
   if (state === 'DISCONNECTED') return store;
   showStep('Disconnecting the key store, which needs every HSM to be unlocked');
@@ -60,7 +60,7 @@ export async function disconnectStore(api: ApiClient, store: Store): Promise<Sto
   return settled;
 }
 
-export const storeResult = (store: Store, next: string): TaskResult => ({
+export const storeResult = (store: DescribedKeyStore, next: string): TaskResult => ({
   data: store,
   text: `The key store ${store.CustomKeyStoreName} (${store.CustomKeyStoreId}) is ${store.ConnectionState}. ${next}`,
   subject: store.CloudHsmClusterId,

@@ -1,7 +1,7 @@
 /** Maps the graph of principals to parties: who can read a subject through the API, and who has done so. */
 
 import { parseAccountId } from '../../core/ids.ts';
-import { MAX_SESSION_MS, poolTopic, UNKNOWN_HOLDER } from '../../platform/audit/views/receipts.ts';
+import { MAX_SESSION_MS, poolTopic, UNKNOWN_HOLDER } from '../../platform/audit/views/deliveries.ts';
 import { UNKNOWN_POOL } from '../../services/ec2/index.ts';
 import { bucketArn } from '../../services/s3/index.ts';
 import { assumed, recorded, withBasis } from '../basis.ts';
@@ -189,12 +189,12 @@ export class Callers {
     const origins = new Set<string>();
     for (const { arn, created } of topics) {
       if (created <= unknownUntil) origins.add(UNKNOWN_HOLDER);
-      for (const receipt of await sources.receipts(arn)) {
+      for (const delivery of await sources.deliveries(arn)) {
         // Data that S3 decrypts for a caller is on record for the bucket that it came from.
-        if (receipt.last < created || (receipt.of === 'service' && bucketKeys.length > 0)) continue;
+        if (delivery.last < created || (delivery.of === 'service' && bucketKeys.length > 0)) continue;
         // The readers of a volume are on record for its pool, and count here only if the subject is the key.
-        if (receipt.of === 'volume' && !('key' in question.subject)) continue;
-        for (const holder of reach.issued.holdersOf(receipt))
+        if (delivery.of === 'volume' && !('key' in question.subject)) continue;
+        for (const holder of reach.issued.holdersOf(delivery))
           origins.add(holder === caller?.holder ? caller.origin : originOf(holder));
       }
     }
@@ -244,7 +244,7 @@ export class Callers {
       const found = await proxies.history(sources, nameInFacts);
       const mayHaveCalled = hasGap && (proxies.isIn(account) || people.isDeclared(XKS_PROVIDER));
       if (found.uses.length > 0 || mayHaveCalled) provider.add(XKS_PROVIDER);
-      for (const holder of found.creators.flatMap((receipt) => [...reach.issued.holdersOf(receipt)]))
+      for (const holder of found.creators.flatMap((delivery) => [...reach.issued.holdersOf(delivery)]))
         creators.add(
           holder === caller?.holder ? caller.origin : holder === UNKNOWN_HOLDER ? ANYBODY : originOf(holder),
         );

@@ -31,7 +31,12 @@ import {
   namesInHsms,
   withUntracedImports,
 } from './copies.ts';
-import { type Account, activeCredentials, credentialFacts, otherAccountFacts } from './credentials.ts';
+import {
+  type AccountCredentials,
+  activeCredentials,
+  credentialFacts,
+  otherAccountFacts,
+} from './credentials.ts';
 import { type CustodianContext, withCustodians } from './custodians.ts';
 import { dataKeyFacts, keyOutputsOf } from './data-keys.ts';
 import { checkDeclarations, declaredFacts } from './declared.ts';
@@ -327,7 +332,7 @@ export class Collector {
   }
 
   /** Describes another account. Its owner has a name only if a party with its id or name is declared. */
-  #otherAccount(id: string): Account {
+  #otherAccount(id: string): AccountCredentials {
     const { callers, credentials, proxies } = this.#common;
     const tenant = callers.partyOf(id);
     if (id === XKS_PROVIDER) return { id, tenant, credentials: proxies.credentials };
@@ -338,7 +343,7 @@ export class Collector {
     };
   }
 
-  #account(id: AccountId): Account {
+  #account(id: AccountId): AccountCredentials {
     const { people, credentials, accountNames } = this.#common;
     const own = credentials.filter(({ account }) => account === id);
     return { id, tenant: people.tenantOf(id, accountNames.get(id) ?? ''), credentials: own };

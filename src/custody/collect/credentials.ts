@@ -17,14 +17,18 @@ export async function activeCredentials(rows: Rows): Promise<readonly Credential
   return found;
 }
 
-export interface Account {
+export interface AccountCredentials {
   readonly id: string;
   readonly tenant: string;
   readonly credentials: readonly Credentials[];
 }
 
 /** Returns the facts about the access keys of the subject's own account. They are modelled as a single secret. */
-export function credentialFacts(people: People, machine: Machine, account: Account): readonly Fact[] {
+export function credentialFacts(
+  people: People,
+  machine: Machine,
+  account: AccountCredentials,
+): readonly Fact[] {
   const { id, tenant, credentials } = account;
   const secret = credentialName(id);
   return [
@@ -48,7 +52,11 @@ export function credentialFacts(people: People, machine: Machine, account: Accou
 }
 
 /** Facts about another account whose users may use a key by its policy or a grant. */
-export function otherAccountFacts(people: People, machine: Machine, account: Account): readonly Fact[] {
+export function otherAccountFacts(
+  people: People,
+  machine: Machine,
+  account: AccountCredentials,
+): readonly Fact[] {
   const { id, tenant: party } = account;
   const secret = credentialName(id);
   const isDeclared = people.each('party').some((known) => known.party === party);
@@ -64,7 +72,11 @@ export function otherAccountFacts(people: People, machine: Machine, account: Acc
 }
 
 /** Returns where the account's access keys are in clear. Staff count as keepers, because they can create new ones. */
-function placesOf(people: People, machine: Machine, { id, credentials }: Account): readonly Fact[] {
+function placesOf(
+  people: People,
+  machine: Machine,
+  { id, credentials }: AccountCredentials,
+): readonly Fact[] {
   const secret = credentialName(id);
   const inFolder = credentials.some(({ accessKeyId }) => machine.accessKeysInFolder.includes(accessKeyId));
   const inFile: FactWithoutBasis = { fact: 'stored', secret, place: DATA_FOLDER, under: CLEAR };

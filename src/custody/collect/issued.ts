@@ -1,14 +1,14 @@
 /** Traces sessions and access keys back to whoever caused their creation. */
-import { type Receipt, UNKNOWN_HOLDER } from '../../platform/audit/views/receipts.ts';
+import { type Delivery, UNKNOWN_HOLDER } from '../../platform/audit/views/deliveries.ts';
 
 /** The journal's record of credentials. */
 export class Issued {
-  readonly all: readonly Receipt[];
+  readonly all: readonly Delivery[];
   /** The journal cannot say who received anything before this time, in ms since the epoch. -1 if it has no gap. */
   readonly unknownUntil: number;
-  readonly #byPrincipal: ReadonlyMap<string, readonly Receipt[]>;
+  readonly #byPrincipal: ReadonlyMap<string, readonly Delivery[]>;
 
-  constructor(all: readonly Receipt[]) {
+  constructor(all: readonly Delivery[]) {
     this.all = all;
     this.#byPrincipal = Map.groupBy(all, ({ of }) => of);
     this.unknownUntil = all.reduce(
@@ -17,9 +17,9 @@ export class Issued {
     );
   }
 
-  /** Returns the receipt's holder, those who had that holder's credentials at the time, and so on. */
-  holdersOf(receipt: Receipt): ReadonlySet<string> {
-    const chain = new Set([receipt]);
+  /** Returns the delivery's holder, those who had that holder's credentials at the time, and so on. */
+  holdersOf(delivery: Delivery): ReadonlySet<string> {
+    const chain = new Set([delivery]);
     for (const { holder, first, last, accessKeyId } of chain) {
       const lastCall = accessKeyId === undefined ? last : first;
       for (const earlier of this.#byPrincipal.get(holder) ?? [])

@@ -1,7 +1,7 @@
 /** Counts stored objects by the key material that protects them. */
 
 import { type AccountId, parseAccountId, parseKeyId, parseKmsArn } from '../../core/ids.ts';
-import { materialsTopic } from '../../platform/audit/views/receipts.ts';
+import { materialsTopic } from '../../platform/audit/views/deliveries.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { lineageOf } from '../../services/kms/index.ts';
@@ -108,12 +108,12 @@ async function resolveHistory(
 
 /** Returns the materials that a bucket has used `since` a time. Deleted objects under them may be on disk or in backups. */
 export async function usedMaterials(
-  { rows, receipts }: Sources,
+  { rows, deliveries }: Sources,
   bucket: string,
   account: AccountId,
   since: number,
 ): Promise<readonly EarlierMaterial[]> {
-  const used = (await receipts(materialsTopic(bucketArn(bucket)))).filter(({ last }) => last >= since);
+  const used = (await deliveries(materialsTopic(bucketArn(bucket)))).filter(({ last }) => last >= since);
   const erasures = await listErasures(rows);
   return Array.fromAsync(
     Map.groupBy(used, ({ holder }) => holder),

@@ -1,5 +1,5 @@
 /** Notes on the reads that the journal records: those by presigned URL, and those that contradict the graph. */
-import { type Receipt, UNKNOWN_HOLDER } from '../../platform/audit/views/receipts.ts';
+import { type Delivery, UNKNOWN_HOLDER } from '../../platform/audit/views/deliveries.ts';
 import { toIsoTime } from '../basis.ts';
 import type { Gate } from './gates.ts';
 import { originOf } from './issued.ts';
@@ -22,9 +22,9 @@ export async function pastReadNotes(
   resource: ReadResource,
 ): Promise<readonly string[]> {
   const { arn, created } = resource;
-  const receipts = await sources.receipts(arn);
-  const presigned = receipts.reduce((last, { lastPresigned = 0 }) => Math.max(last, lastPresigned), 0);
-  const notes = (await findDeniedReaders(sources, reach, resource, receipts)).map(
+  const deliveries = await sources.deliveries(arn);
+  const presigned = deliveries.reduce((last, { lastPresigned = 0 }) => Math.max(last, lastPresigned), 0);
+  const notes = (await findDeniedReaders(sources, reach, resource, deliveries)).map(
     (origin) =>
       `This is a defect in Lockholm: ${origin} has read ${arn} under the present permissions, but the report finds no way for it to do so. Do not rely on a "No" about it, and please report this as SECURITY.md describes.`,
   );
@@ -40,11 +40,11 @@ async function findDeniedReaders(
   { permissionsChangedAt, checksNoSignatures }: Sources,
   reach: Reach,
   { account, loadGate }: ReadResource,
-  receipts: readonly Receipt[],
+  deliveries: readonly Delivery[],
 ): Promise<readonly string[]> {
   if (permissionsChangedAt === undefined || checksNoSignatures()) return [];
   const changedAt = await permissionsChangedAt();
-  const recent = receipts.filter(({ lastRead = 0 }) => lastRead > changedAt);
+  const recent = deliveries.filter(({ lastRead = 0 }) => lastRead > changedAt);
   const readers = new Set(recent.map(({ holder }) => originOf(holder))).difference(
     new Set([account, UNKNOWN_HOLDER]),
   );

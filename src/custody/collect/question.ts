@@ -29,7 +29,7 @@ export interface Question {
 export interface NamedCaller {
   /** An origin, or the ARN of a user or role. */
   readonly origin: string;
-  /** For a user or role, its name in receipts. */
+  /** For a user or role, its name in deliveries. */
   readonly holder?: string;
 }
 

@@ -5,7 +5,7 @@
 
 import { type AccountId, parseAccountId, rootArn } from '../../core/ids.ts';
 import { TimeSlice } from '../../core/time-slice.ts';
-import { ISSUED } from '../../platform/audit/views/receipts.ts';
+import { ISSUED } from '../../platform/audit/views/deliveries.ts';
 import { accessKeyTable } from '../../platform/auth/access-keys.ts';
 import { listAccounts } from '../../platform/auth/accounts.ts';
 import {
@@ -52,7 +52,7 @@ const UNNAMED_ACCOUNT = '999999999998' as AccountId;
 
 const LOADS_AT_ONCE = 20;
 
-type GraphSources = Pick<Sources, 'rows' | 'now' | 'receipts' | 'viewer' | 'sessionKeysSince'>;
+type GraphSources = Pick<Sources, 'rows' | 'now' | 'deliveries' | 'viewer' | 'sessionKeysSince'>;
 
 /** What the graph is built from. */
 interface Snapshot {
@@ -339,7 +339,7 @@ const accountsIn = ({ account, policy = '', grants }: Gate): readonly AccountId[
 async function readSnapshot({
   rows,
   now,
-  receipts,
+  deliveries,
   viewer,
   sessionKeysSince,
 }: GraphSources): Promise<Snapshot> {
@@ -353,22 +353,22 @@ async function readSnapshot({
     all('oidc-provider'),
   ]);
   // Read the journal last, so that a trust that was removed in the meantime leaves its sessions.
-  const issued = new Issued(await receipts(ISSUED));
+  const issued = new Issued(await deliveries(ISSUED));
   const held = new Map<string, Map<string, Permit[]>>();
   const idOf = (holder: string): string => holder.replace(/^[0-9]{12}\//, '');
   const slice = new TimeSlice();
-  for (const receipt of issued.all) {
-    const { accessKeyId, last, sessionKeyCreated = Infinity } = receipt;
+  for (const delivery of issued.all) {
+    const { accessKeyId, last, sessionKeyCreated = Infinity } = delivery;
     if (sessionKeyCreated < sessionKeysSince()) continue;
     const key = accessKeyId === undefined ? undefined : await rows.get(accessKeyTable, accessKeyId);
     if (last <= now() || (accessKeyId !== undefined && key === undefined)) continue;
-    const of = key?.value.user ?? receipt.of;
+    const of = key?.value.user ?? delivery.of;
     await slice.yieldIfDue();
     const permit: Permit =
       last >= Number.MAX_SAFE_INTEGER
         ? { kind: 'access key', on: of, id: accessKeyId ?? 'of unknown id' }
         : { kind: 'session', on: of, id: `valid until ${toIsoTime(last)}` };
-    for (const holder of issued.holdersOf(receipt))
+    for (const holder of issued.holdersOf(delivery))
       for (const id of [idOf(holder), originOf(holder)])
         held.getOrInsert(idOf(of), new Map()).getOrInsert(id, []).push(permit);
   }

@@ -3,8 +3,8 @@
 import type { AccountId } from '../../core/ids.ts';
 import type { MaybePromise } from '../../core/maybe-promise.ts';
 import type { DeclarationsEntry } from '../../platform/audit/declaration-entries.ts';
+import type { Delivery } from '../../platform/audit/views/deliveries.ts';
 import type { KeyOutputs } from '../../platform/audit/views/key-outputs.ts';
-import type { Receipt } from '../../platform/audit/views/receipts.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { ApprovedAction } from '../../platform/service/custodians/actions.ts';
 import type { Declared, DeclaredSince } from '../declarations.ts';
@@ -105,7 +105,7 @@ export interface Sources {
   /** Whether the front has cached a bucket key. `wrapped` is the wrapped key in base64. */
   readonly isBucketKeyOpen: (wrapped: string) => boolean;
   readonly keyOutputs: (keyArn: string) => Promise<KeyOutputs>;
-  readonly receipts: (topic: string) => Promise<readonly Receipt[]>;
+  readonly deliveries: (topic: string) => Promise<readonly Delivery[]>;
   /** Returns when permissions may last have changed. Absent for a tenant, whose graph lacks the other accounts. */
   readonly permissionsChangedAt?: () => MaybePromise<number>;
   /** Whether the server is running with `--dev`. */

@@ -4,7 +4,7 @@
  */
 
 import { keyArn } from '../../core/ids.ts';
-import { type Receipt, UNKNOWN_HOLDER, xksTopic } from '../../platform/audit/views/receipts.ts';
+import { type Delivery, UNKNOWN_HOLDER, xksTopic } from '../../platform/audit/views/deliveries.ts';
 import { proxyCallers } from '../../platform/auth/caller-sets.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { arnOf, fixedKeyValues, type KeyRecord } from '../../services/kms/index.ts';
@@ -69,22 +69,22 @@ export class XksProxies {
 
   /** Returns the uses of a key through proxies, and who was given a credential of those or of its present proxies. */
   async history(
-    { receipts }: Sources,
+    { deliveries }: Sources,
     arn: string,
-  ): Promise<Record<'uses' | 'creators', readonly Receipt[]>> {
-    const uses = await receipts(xksTopic(arn));
+  ): Promise<Record<'uses' | 'creators', readonly Delivery[]>> {
+    const uses = await deliveries(xksTopic(arn));
     const present = Array.from(this.#byKey.get(arn) ?? [], proxyArn);
     const proxies = new Set([...present, ...uses.map(({ holder }) => holder)]);
     // If the proxy of a use is unknown, so is the creator of its credential.
     const creatorsOf = (proxy: string) =>
-      proxy === UNKNOWN_HOLDER ? uses.filter(({ holder }) => holder === proxy) : receipts(proxy);
+      proxy === UNKNOWN_HOLDER ? uses.filter(({ holder }) => holder === proxy) : deliveries(proxy);
     return { uses, creators: (await Array.fromAsync(proxies, creatorsOf)).flat() };
   }
 
   /** Returns paragraphs on what the provider has and can do. */
-  async notes({ receipts }: Sources, arn: string): Promise<readonly string[]> {
+  async notes({ deliveries }: Sources, arn: string): Promise<readonly string[]> {
     const present = Array.from(this.#byKey.get(arn) ?? [], proxyArn);
-    const uses = (await receipts(xksTopic(arn))).filter(({ last }) => Number.isFinite(last));
+    const uses = (await deliveries(xksTopic(arn))).filter(({ last }) => Number.isFinite(last));
     const first = uses.reduce((time, use) => Math.min(time, use.first), Infinity);
     const last = uses.reduce((time, use) => Math.max(time, use.last), 0);
     return [

@@ -24,7 +24,7 @@ const quoted = (name: string): string => JSON.stringify(name);
 /** Returns a template for declaring the law that a party is under. */
 export const declareLaw = (party: string): string => `{fact: law, party: ${quoted(party)}, law: LAW}`;
 /** Returns a template for declaring the only outside holder of a material. */
-export const declareSole = (material: string): string =>
+export const soleHolderAdvice = (material: string): string =>
   `{fact: sole, party: NAME, material: ${quoted(material)}}`;
 
 const isThief = (party: string): boolean => party.startsWith('thief-');
@@ -115,7 +115,7 @@ const topics: readonly Topic[] = [
         from === 'outside' && !known.has(material) ? [material] : [],
       );
     },
-    declare: declareSole,
+    declare: soleHolderAdvice,
   },
 ];
 

@@ -1,6 +1,6 @@
 /** Follows the copies that the server made of a subject's data, to other keys, buckets and pools of blocks. */
 
-import { copiesTopic, IN_PLACE, poolTopic } from '../../platform/audit/views/receipts.ts';
+import { copiesTopic, IN_PLACE, poolTopic } from '../../platform/audit/views/deliveries.ts';
 import { relatedArns } from '../../services/kms/index.ts';
 import { bucketArn } from '../../services/s3/index.ts';
 import { actorsOf } from '../actors.ts';
@@ -58,7 +58,7 @@ export async function collectWithCopies(parts: Parts, found: FoundSubject): Prom
 
 /** Returns the places with copies, and with copies of those. */
 async function destinationsOf(
-  { receipts, viewer }: Sources,
+  { deliveries, viewer }: Sources,
   { kind, name, keys, disk, bucketKeys = [], earlierBuckets = [] }: FoundSubject,
 ): Promise<readonly Destination[]> {
   const own = [
@@ -74,7 +74,7 @@ async function destinationsOf(
     if (source && (isVisible || viewer === undefined)) queue.push([bucketArn(source), created]);
   const found = new Map<string, Destination>();
   for (const [source, since] of queue)
-    for (const { holder: place, of, first, last } of await receipts(copiesTopic(source))) {
+    for (const { holder: place, of, first, last } of await deliveries(copiesTopic(source))) {
       const from = Math.max(first, since);
       if (last < since || covered.has(place) || (found.get(place)?.since ?? Infinity) <= from) continue;
       // An object's own row has its earlier keys.

@@ -12,7 +12,7 @@ import type { HsmSharing } from '../collect/hsm-facts.ts';
 import type { KeyHistory, MaterialHistory } from '../collect/key-history.ts';
 import { credentialName, devicePinName, sseS3Name, XKS_PROVIDER } from '../collect/names.ts';
 import { factsOfKind, TENANT } from '../facts.ts';
-import { declareSole } from './assumptions.ts';
+import { soleHolderAdvice } from './assumptions.ts';
 import { diskNotes } from './disk-subjects.ts';
 import type { FoundSubject } from './found-subject.ts';
 import { ASSUMES } from './words.ts';
@@ -174,7 +174,7 @@ const originNotes: Readonly<Record<string, string>> = {
 };
 
 const soleHolderHint = ({ id }: MaterialHistory): string =>
-  `If only one party has it, declare: ${declareSole(id)}.`;
+  `If only one party has it, declare: ${soleHolderAdvice(id)}.`;
 
 const untracedExportNote = (
   { hsmId, time, publicKeyHash, isInClear }: HsmExport,

@@ -5,7 +5,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { type AccountId, accountInArn } from '../../core/ids.ts';
-import { type Receipt, UNKNOWN_HOLDER } from '../../platform/audit/views/receipts.ts';
+import { type Delivery, UNKNOWN_HOLDER } from '../../platform/audit/views/deliveries.ts';
 import { listAccounts } from '../../platform/auth/accounts.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
@@ -76,7 +76,7 @@ export async function tenantSources(
       };
     },
     checksNoSignatures: all.checksNoSignatures,
-    receipts: async (topic) => receiptsFor(account, await all.receipts(topic)),
+    deliveries: async (topic) => deliveriesFor(account, await all.deliveries(topic)),
     // A tenant learns the journal's size only from the checkpoint, which is public.
     tree: all.tree,
     journal: { size: 0, catchUp: async () => {}, read: async function* () {} },
@@ -119,12 +119,12 @@ function countsFor(account: AccountId, counts: ReadonlyMap<string, number>): Rea
 }
 
 /** Omits the credentials of other accounts, and hides which of those accounts received something. */
-function receiptsFor(account: AccountId, all: readonly Receipt[]): readonly Receipt[] {
+function deliveriesFor(account: AccountId, all: readonly Delivery[]): readonly Delivery[] {
   const isForeign = (name: string) => ![name, account].includes(originOf(name));
-  return all.flatMap((receipt) => {
-    const { holder, of, first, last } = receipt;
+  return all.flatMap((delivery) => {
+    const { holder, of, first, last } = delivery;
     if (isForeign(of)) return holder === UNKNOWN_HOLDER ? { holder, of: '', first, last } : [];
-    return isForeign(holder) ? { ...receipt, holder: HIDDEN_ACCOUNT } : receipt;
+    return isForeign(holder) ? { ...delivery, holder: HIDDEN_ACCOUNT } : delivery;
   });
 }
 

@@ -9,11 +9,11 @@ type ToHsmMessages = typeof toHsm;
 export type HostMessageName = keyof ToHsmMessages;
 export type HostRequest<N extends HostMessageName> = FieldType<ToHsmMessages[N]['request']>;
 export type HostReply<N extends HostMessageName> = FieldType<ToHsmMessages[N]['reply']>;
-export type Mark = FieldType<(typeof toHost)['mark']['request']>;
+export type RollbackMark = FieldType<(typeof toHost)['mark']['request']>;
 
 export interface HostLinkEvents {
   /** MUST resolve only when the mark is durable. */
-  mark(mark: Mark): Promise<void>;
+  mark(mark: RollbackMark): Promise<void>;
   /** Called when the HSM changes state. `state` indexes hsmStates. */
   changed(state: number): void;
   /** Sends the HSM a socket to the broker of its device. Rejects with HsmError `device`. */

@@ -3,12 +3,12 @@ import type { KeyObject } from 'node:crypto';
 import { errorOrigin, type Log } from '../../wire/process-log.ts';
 import type { SealedBackup } from '../backup/backup.ts';
 import { isHeaderAuthentic } from '../backup/header.ts';
-import type { Mark } from '../client/host-link.ts';
+import type { RollbackMark } from '../client/host-link.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { openWithHost, type Wrap, wrapKinds } from '../unlock/wraps.ts';
 import type { UnlockedHsm } from '../unlocked-hsm.ts';
 import type { AuditLog } from './audit-log.ts';
-import type { Store } from './store.ts';
+import type { HsmStore } from './store.ts';
 import { formatSuperblock, isAuthentic, type Superblock } from './superblock.ts';
 import { Vault } from './vault.ts';
 
@@ -18,10 +18,10 @@ export type Opened = { readonly vault: Vault } | { readonly altered: string } | 
 /** Reads the store with its storage key. Never throws for damaged files. */
 export function openStore(
   hsmId: string,
-  store: Store,
+  store: HsmStore,
   storageKey: KeyObject,
   audit: AuditLog,
-  mark: Pick<Mark, 'records' | 'tag'>,
+  mark: Pick<RollbackMark, 'records' | 'tag'>,
   log: Log,
 ): Opened {
   const vault = new Vault(hsmId, store);

@@ -4,7 +4,7 @@ import { AES_KEY_SIZE, newAesKey } from '../keys/message-cipher.ts';
 import { CHANGE_SPACE, HsmError } from '../protocol/errors.ts';
 import { StoreFile } from './file.ts';
 import { Log, type LogRecord, type RecordRef } from './log.ts';
-import { isAuthentic, Slot, SUPERBLOCK_VERSION, type Superblock } from './superblock.ts';
+import { isAuthentic, SUPERBLOCK_VERSION, type Superblock, SuperblockSlot } from './superblock.ts';
 
 export interface StoreFiles {
   readonly log: number;
@@ -18,10 +18,10 @@ export interface AuditHead {
 export type Facts = Omit<Superblock, 'mac' | 'version' | 'generation' | 'log' | 'audit'>;
 
 /** Until `open` or `rewrite` provides the storage key, only the superblock can be read, and it is unauthenticated. */
-export class Store {
+export class HsmStore {
   /** The files of log and slots, for the tamper watch. */
   readonly files: readonly [log: StoreFile, slotA: StoreFile, slotB: StoreFile];
-  readonly #slots: readonly [Slot, Slot];
+  readonly #slots: readonly [SuperblockSlot, SuperblockSlot];
   readonly #audit: () => AuditHead;
   #block: Superblock | undefined;
   #storageKey: KeyObject | undefined;
@@ -221,4 +221,7 @@ export class Store {
 const newer = (a: Superblock | undefined, b: Superblock | undefined): Superblock | undefined =>
   a === undefined || (b !== undefined && b.generation > a.generation) ? b : a;
 
-const slotsOf = ([, a, b]: Store['files']): readonly [Slot, Slot] => [new Slot(a), new Slot(b)];
+const slotsOf = ([, a, b]: HsmStore['files']): readonly [SuperblockSlot, SuperblockSlot] => [
+  new SuperblockSlot(a),
+  new SuperblockSlot(b),
+];

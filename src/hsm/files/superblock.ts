@@ -49,7 +49,7 @@ const MAX_SLOT = 64 * 1024;
 const macLabel = kdfLabel('lockholm/hsm-superblock/1', 0);
 
 /** One of the two slots. They are written in turns, so that a torn write leaves the other one intact. */
-export class Slot {
+export class SuperblockSlot {
   readonly #file: StoreFile;
   /** The content that this HSM last read or wrote. */
   #content: Buffer;

@@ -6,10 +6,10 @@
 import { HsmError } from '../protocol/errors.ts';
 import { type TamperAnswer, tamperAnswers } from '../protocol/values.ts';
 import type { AuditLog } from './audit-log.ts';
-import type { Store } from './store.ts';
+import type { HsmStore } from './store.ts';
 
 interface Watched {
-  readonly store: Store;
+  readonly store: HsmStore;
   readonly audit: AuditLog;
 }
 
@@ -82,7 +82,7 @@ export class TamperWatch {
     if (this.#watched !== undefined) this.#continue(this.#watched.store, this.#watched.store.verify());
   }
 
-  #continue(store: Store, steps: ReturnType<Store['verify']>): void {
+  #continue(store: HsmStore, steps: ReturnType<HsmStore['verify']>): void {
     if (this.#watched?.store !== store) return;
     const { done, value } = steps.next();
     if (!done) setTimeout(() => this.#continue(store, steps), PAUSE_MS).unref();
@@ -90,7 +90,7 @@ export class TamperWatch {
   }
 
   /** Ends the watch first: the reaction itself writes to the files. */
-  #reportTampering(altered: string, store: Store): HsmError {
+  #reportTampering(altered: string, store: HsmStore): HsmError {
     const { isRolledBack } = store;
     this.end();
     return this.#react(altered, isRolledBack);
@@ -102,7 +102,7 @@ export class TamperWatch {
  * be forged, so the HSM only halts, which is reversible.
  */
 export function tamperAnswerFor(
-  store: Store,
+  store: HsmStore,
   hasReplica: boolean,
 ): { readonly answer: TamperAnswer; readonly zeroize: boolean } {
   const stored = tamperAnswers[store.facts?.tamperAnswer ?? 0] ?? 'halt';

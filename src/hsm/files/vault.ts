@@ -15,7 +15,7 @@ import {
   OWN_KINDS,
   type ValueOf,
 } from './objects.ts';
-import type { Facts, Store } from './store.ts';
+import type { Facts, HsmStore } from './store.ts';
 
 const changeForm = struct(change);
 const changesForm = list(changeForm);
@@ -35,7 +35,7 @@ const NOTHING = Buffer.alloc(0);
 /** Holds the objects by kind and id. Except for drafts, a change is written to the log before it is applied. */
 export class Vault {
   readonly hsmId: string;
-  readonly store: Store;
+  readonly store: HsmStore;
   readonly #objects = new Map<KindName, Map<string, StoredObject>>();
   readonly #sequences = new Map<string, number>();
   /** Records of deleted keys and replaced PINs, which are still to be overwritten. */
@@ -46,7 +46,7 @@ export class Vault {
   /** Called after each change of an object. */
   changed: (kind: KindName, id: string) => void = () => undefined;
 
-  constructor(hsmId: string, store: Store) {
+  constructor(hsmId: string, store: HsmStore) {
     this.hsmId = hsmId;
     this.store = store;
     for (const kind of Object.keys(kinds) as KindName[]) this.#objects.set(kind, new Map());
@@ -162,7 +162,7 @@ export class Vault {
   }
 
   /** Stores all objects under a new storage key (Store.rewrite). */
-  rewrite(facts: Omit<Facts, 'wraps'>, wrapsOf: Parameters<Store['rewrite']>[1]): void {
+  rewrite(facts: Omit<Facts, 'wraps'>, wrapsOf: Parameters<HsmStore['rewrite']>[1]): void {
     this.#objectsOf('erased').clear();
     this.draft('sequences', 'held', { clock: this.#clock, held: this.sequences });
     this.#toErase.length = 0;

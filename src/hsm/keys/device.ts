@@ -39,7 +39,7 @@ const HEADER = Buffer.from([0, 0, 0, 1]);
 const NO_PIN = 'it has no valid PIN. An administrator enters it with: lockholm hsm device login';
 
 /** All methods that reach the device reject with HsmError `device` if it cannot be used. */
-export class Device {
+export class DeviceClient {
   readonly #hsm: UnlockedHsm;
   readonly #hooks: DeviceHooks;
   readonly #timer = setInterval(() => void this.#probe(), PROBE_MS).unref();

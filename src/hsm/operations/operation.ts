@@ -1,5 +1,5 @@
 /** The handlers of messages, and the audit log entries of refused ones. */
-import type { Device } from '../keys/device.ts';
+import type { DeviceClient } from '../keys/device.ts';
 import type { Keys } from '../keys/keys.ts';
 import type { Restrictions } from '../keys/restrictions.ts';
 import type { Opcode } from '../protocol/audit.ts';
@@ -14,7 +14,7 @@ export interface Hsm {
   readonly users: Users;
   readonly keys: Keys;
   readonly restrictions: Restrictions;
-  readonly device: Device;
+  readonly device: DeviceClient;
 }
 
 /** Handlers by message name. Each gets a session of a role that may send the message. */

@@ -48,7 +48,8 @@ export function useOperations({ hsm, keys, device }: Hsm): Operations<Names> {
       ? device.decrypt(key.material, sealed, aad)
       : opened(openMessage(inSoftware(key), sealed, aad));
   const random = (length: number): MaybePromise<Uint8Array> => {
-    if (length < 1 || length > MAX_RANDOM) throw new HsmError('refused', 'a length is 1 to 1,024 bytes');
+    if (length < 1 || length > MAX_RANDOM)
+      throw new HsmError('refused', `the length must be 1 to 1,024 bytes, but is ${length}`);
     return device.name === undefined ? randomBytesOf(length) : device.random(length);
   };
   const kept = (data: Uint8Array): Uint8Array => (device.name === undefined ? data : Buffer.from(data));

@@ -29,7 +29,7 @@ export async function newUser(role: UserRole, password: string): Promise<User> {
 export const withoutPassword = ({ role }: User): User => ({ role, version: newVersion(), ...noPassword() });
 
 /** The client that logs in. */
-export interface Caller {
+export interface HsmCaller {
   /** Its address (core/connection-limit.ts, `sourceOf`). */
   readonly source: string;
   /** The client has proved that it has the unlock code, so wrong passwords of others do not delay it. */
@@ -71,7 +71,7 @@ export class Users {
    * Returns the user. An unknown user gets the same answer after the same work as a wrong password. Rejects with
    * `wrong-credential`, `too-many-tries`, `busy`.
    */
-  async authenticate(name: string, password: string, { source, hasUnlockCode }: Caller): Promise<User> {
+  async authenticate(name: string, password: string, { source, hasUnlockCode }: HsmCaller): Promise<User> {
     let user = this.#find(name);
     const check = (): Promise<boolean> => {
       user = this.#find(name);

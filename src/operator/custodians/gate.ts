@@ -44,7 +44,7 @@ export interface EnforcingParts extends GateParts {
   readonly tree: Pick<ServerTree, 'beforeAction'>;
 }
 
-interface Covered extends EnforcingParts {
+interface CoveredOperation extends EnforcingParts {
   readonly operation: Operation<unknown, unknown, unknown, RowsChange>;
   readonly coverage: Coverage<JsonObject>;
 }
@@ -88,7 +88,7 @@ export function enforceApproval(
   return covered ? [guarded, requestOperation(covered)] : [guarded];
 }
 
-async function runAlone(covered: Covered, input: JsonObject, call: OperatorCall): Promise<unknown> {
+async function runAlone(covered: CoveredOperation, input: JsonObject, call: OperatorCall): Promise<unknown> {
   const { operation, coverage } = covered;
   if (coverage.isExempt?.(input)) return operation.run(input, call, null);
   const stored = await loadRules(covered);
@@ -103,7 +103,7 @@ async function runAlone(covered: Covered, input: JsonObject, call: OperatorCall)
 }
 
 async function runApproved(
-  covered: Covered,
+  covered: CoveredOperation,
   input: JsonObject,
   file: string,
   call: OperatorCall,
@@ -133,7 +133,7 @@ async function runApproved(
 
 /** A request must be unspent, signed by the right people for this call, and still a true description of it. */
 async function checkRequest(
-  covered: Covered,
+  covered: CoveredOperation,
   stored: Stored<RulesRecord> | undefined,
   input: JsonObject,
   content: string,
@@ -166,7 +166,7 @@ export const effectsChanged = (): ServiceError =>
 const draftedRequest = structure({ Request: text, Needs: text });
 export type DraftedRequest = ValueOf<typeof draftedRequest>;
 
-const requestOperation = (covered: Covered): Operation =>
+const requestOperation = (covered: CoveredOperation): Operation =>
   operatorOperation({
     name: `Request${covered.operation.name}`,
     input: structure({
@@ -202,7 +202,7 @@ const requestOperation = (covered: Covered): Operation =>
   });
 
 async function expectationOf(
-  { rows, operation, coverage }: Covered,
+  { rows, operation, coverage }: CoveredOperation,
   stored: Stored<RulesRecord> | undefined,
   input: JsonObject,
 ) {
@@ -222,7 +222,7 @@ export const noCustodians = (): ServiceError =>
     'This server has no custodians, so it takes no approvals. To appoint them: lockholm custodians init',
   );
 
-function neededFor({ coverage }: Covered, stored: Stored<RulesRecord> | undefined): string {
+function neededFor({ coverage }: CoveredOperation, stored: Stored<RulesRecord> | undefined): string {
   if (stored === undefined) return 'everyone in the rules';
   const quorum = `${quorumInWords(quorumFor(stored.value.rules, coverage.action))} besides the requester`;
   return coverage.newRules === undefined ? quorum : `${quorum}, and of everyone with a new key`;

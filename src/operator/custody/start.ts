@@ -95,7 +95,7 @@ async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<Serv
     // The caches of other nodes are not known.
     isBucketKeyOpen: isNode ? () => true : s3.keys.isOpen,
     keyOutputs: audit.keyOutputs,
-    receipts: audit.receipts,
+    deliveries: audit.deliveries,
     permissionsChangedAt: audit.permissionsChangedAt,
     checksNoSignatures: () => settings.dev,
     hsm: new Clusters(clusters),

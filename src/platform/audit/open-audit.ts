@@ -19,9 +19,9 @@ import { Outbox, type Replayed, replayOutbox } from './outbox.ts';
 import type { AccessKeyUse } from './views/access-key-uses.ts';
 import { CounterSessions } from './views/counter-sessions.ts';
 import { CountersView } from './views/counters.ts';
+import type { Delivery } from './views/deliveries.ts';
 import { type JournalViews, type LastUsage, openJournalViews } from './views/journal-views.ts';
 import type { KeyOutputs } from './views/key-outputs.ts';
-import type { Receipt } from './views/receipts.ts';
 import { Refusals } from './views/refusals.ts';
 import type { CheckViews } from './views/sources.ts';
 import { ViewRows } from './views/view-rows.ts';
@@ -59,7 +59,7 @@ export interface Audit<J extends ServerJournal = ServerJournal> {
   /** The last request that an access key signed. */
   readonly accessKeyUse: (accessKeyId: string) => Promise<AccessKeyUse | undefined>;
   /** Returns who was issued credentials, or who received plaintext of a key or bucket. */
-  readonly receipts: (topic: string) => Promise<readonly Receipt[]>;
+  readonly deliveries: (topic: string) => Promise<readonly Delivery[]>;
   /** Returns when permissions may last have changed, in ms since the epoch. */
   readonly permissionsChangedAt: () => MaybePromise<number>;
   /** Set for a journal in files. The blocks of a shared one have MACs. */
@@ -115,7 +115,7 @@ export async function openAudit(options: AuditOptions): Promise<Audit<FileJourna
       },
       keyOutputs: (keyArn) => views().keyOutputs(keyArn),
       accessKeyUse: (accessKeyId) => views().accessKeyUse(accessKeyId),
-      receipts: (topic) => views().receipts(topic),
+      deliveries: (topic) => views().deliveries(topic),
       permissionsChangedAt: () => views().permissionsChangedAt,
       checkViews: (record, tree) => views().check(record, tree),
       refusals: new Refusals(journal),

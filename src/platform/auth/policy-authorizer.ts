@@ -15,7 +15,7 @@ import { compiledSize } from './policy/compiled-size.ts';
 import { type Allowance, type Decision, decide, type Policies } from './policy/decide.ts';
 import { decidingStatements, policyKindNames, recordedAllowance, recordedRefusal } from './policy/explain.ts';
 import { lowerCase } from './policy/pattern.ts';
-import type { Principal } from './policy/principal.ts';
+import type { PolicyPrincipal } from './policy/principal.ts';
 import { principalOf } from './principal-of.ts';
 import { requestContext, ValueIsPending } from './request-context.ts';
 
@@ -38,7 +38,7 @@ export class PolicyAuthorizer implements Authorizer {
    * a Resource applies in a trust policy, but not in a key policy.
    */
   readonly #resourcePolicies = { key: policyCache(), trust: policyCache(), resource: policyCache() };
-  readonly #principals = new WeakMap<Caller, Principal>();
+  readonly #principals = new WeakMap<Caller, PolicyPrincipal>();
 
   constructor(rows: Rows) {
     this.#permissions = new CallerPermissions(rows);
@@ -115,7 +115,7 @@ export class PolicyAuthorizer implements Authorizer {
     return compiled;
   }
 
-  #principalOf(caller: Caller): Principal {
+  #principalOf(caller: Caller): PolicyPrincipal {
     let principal = this.#principals.get(caller);
     if (principal === undefined) {
       principal = principalOf(caller);

@@ -1,7 +1,7 @@
 import type { Caller } from '../../core/call.ts';
 import { entityArn } from './directory/entity.ts';
 import { anonymousCaller } from './policy/caller.ts';
-import { type Principal, principalName } from './policy/principal.ts';
+import { type PolicyPrincipal, principalName } from './policy/principal.ts';
 
 /** Key policies name the callers of all XKS proxies as this service, and one proxy by `aws:SourceArn`. */
 export const XKS_PRINCIPAL = 'xks.amazonaws.com';
@@ -13,7 +13,7 @@ export const principalArnOf = ({ type, account, arn, rolePath = '/' }: Caller): 
     : arn;
 
 /** Converts a caller to the principal that statements are matched against, by ARN or unique id. */
-export function principalOf(caller: Caller): Principal {
+export function principalOf(caller: Caller): PolicyPrincipal {
   const { type, account, arn, principalId, session } = caller;
   const name = (text: string): string => principalName('AWS', text);
   const source = session?.source ?? '';

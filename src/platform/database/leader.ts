@@ -34,17 +34,17 @@ export interface Leader {
 }
 
 /** The row that commits require, and the error message for when it has changed. */
-interface Held {
+interface RequiredRow {
   row: RowState | undefined;
   readonly lost: string;
 }
 
-const currentTerm = new AsyncLocalStorage<Held | undefined>();
+const currentTerm = new AsyncLocalStorage<RequiredRow | undefined>();
 const DEPOSED = 'this node is no longer the leader';
 
 /** Runs `work` as if in a term, which lasts while the store has `row`. Timers that outlive the work are not affected. */
 export async function whileHolding(row: RowState, lost: string, work: () => Promise<void>): Promise<void> {
-  const held: Held = { row, lost };
+  const held: RequiredRow = { row, lost };
   try {
     await currentTerm.run(held, work);
   } finally {
@@ -74,13 +74,13 @@ async function requireTerm(store: Pick<Store, 'get'>, term: RowState, lost = DEP
   if (!isInState(await store.get(term.table, term.id), term)) throw new StoreError('unavailable', lost);
 }
 
-type Fence = Omit<Term, 'signal'>;
+type TermFence = Omit<Term, 'signal'>;
 
 /** Starts and stops the leader's work as terms begin and end. */
 export class Leadership implements Leader {
   /** Maps each work to the function that stops it, while it runs. */
   readonly #works = new Map<{ readonly work: LeaderWork }, (() => Promise<void>) | undefined>();
-  #fence: Fence | undefined;
+  #fence: TermFence | undefined;
 
   /** Returns the leader of a store that has one server. It always leads, and adds nothing to commits. */
   static sole(): Leadership {
@@ -105,7 +105,7 @@ export class Leadership implements Leader {
 
   /** Begins a term, which lasts while the store has the row `term`. The previous term MUST have ended. */
   begin(store: Pick<Store, 'get'>, term: RowState): void {
-    const fence: Fence = {
+    const fence: TermFence = {
       run: (work) => currentTerm.run({ row: term, lost: DEPOSED }, work),
       confirm: () => requireTerm(store, term),
     };
@@ -121,7 +121,7 @@ export class Leadership implements Leader {
 }
 
 /** Returns a function that stops the work once, however often it is called. */
-function start(work: LeaderWork, fence: Fence): () => Promise<void> {
+function start(work: LeaderWork, fence: TermFence): () => Promise<void> {
   const ending = new AbortController();
   const stop = fence.run(() => work({ ...fence, signal: ending.signal }));
   let stopped: Promise<void> | undefined;

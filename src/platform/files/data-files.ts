@@ -14,7 +14,7 @@ export const objectsPath = (data: string): string => join(data, 'objects');
 /** The file that contains this node's name, as used in its journal, and a line feed. */
 export const nodePath = (data: string): string => join(data, 'node');
 /** Exists from a restore until the first start is complete. */
-export const restoreMarkPath = (data: string): string => join(data, 'restore.json');
+export const pendingRestorePath = (data: string): string => join(data, 'restore.json');
 /** Exists from a failed erasure until one succeeds. */
 export const erasureFailedPath = (data: string): string => join(data, 'erasure-failed');
 /** After `restore --at`, the later calls that were not read-only. */

@@ -30,7 +30,7 @@ interface GuardRow {
 const guardTable = settingTable.as<GuardRow>();
 const ROW_ID = 'clock-guard';
 /** The row is updated at this interval, not with every reading of the clock. */
-const MARK_MS = 3_600_000;
+const STORE_EVERY_MS = 3_600_000;
 
 export interface ClockGuardOptions {
   readonly rows: Rows;
@@ -55,16 +55,17 @@ export class ClockGuard {
    */
   async check(now: number): Promise<ClockDoubt | undefined> {
     const row = await this.#rows.get(guardTable, ROW_ID);
-    const { doubt = null, known: marked = 0 } = row?.value ?? {};
+    const { doubt = null, known: stored = 0 } = row?.value ?? {};
     if (doubt && now - doubt.known > DAY_MS) return doubt;
-    const known = Math.max(this.#known, marked);
+    const known = Math.max(this.#known, stored);
     if (doubt || now - known <= DAY_MS || (known === 0 && (await this.#isNew()))) {
       this.#known = now;
-      if (doubt || Math.abs(now - marked) >= MARK_MS) await this.#write(row, { doubt: null, known: now });
+      if (doubt || Math.abs(now - stored) >= STORE_EVERY_MS)
+        await this.#write(row, { doubt: null, known: now });
       return undefined;
     }
     const raised = { known, seen: now };
-    await this.#write(row, { doubt: raised, known: marked });
+    await this.#write(row, { doubt: raised, known: stored });
     return raised;
   }
 

@@ -70,7 +70,7 @@ export type StateReason =
   | 'found'
   | 'confirmed';
 
-const CHECKPOINT_POLL_MS = 1000;
+const SCAN_POLL_MS = 1000;
 
 /** The journal's entries of states have no MAC, and retention can be faked. So a deciding row has the epoch too. */
 const epochTable = settingTable.as<{ readonly epoch: number }>();
@@ -86,7 +86,7 @@ export class Domain {
   #rows: Rows | undefined;
   #recorded: RecordedStates | undefined;
   readonly #changes = new TaskQueue();
-  #checkpointTimer: NodeJS.Timeout | undefined;
+  #scanTimer: NodeJS.Timeout | undefined;
 
   constructor(parts: DomainParts) {
     this.#parts = parts;
@@ -125,9 +125,9 @@ export class Domain {
     else await this.#compare(recorded, restored);
     // A backup may hold a session key that was revoked later.
     if (restored) await this.revokeSessions();
-    await this.#checkpoint();
+    await this.#saveScan();
     await this.#saveEpoch();
-    this.#checkpointTimer = setInterval(() => void this.#checkpointIfDue(), CHECKPOINT_POLL_MS).unref();
+    this.#scanTimer = setInterval(() => void this.#saveScanIfDue(), SCAN_POLL_MS).unref();
   }
 
   /** The state is not a deciding row, so only its epoch shows a change that the feed hides. Calls fail until it is loaded. */
@@ -217,7 +217,7 @@ export class Domain {
   }
 
   async stop(): Promise<void> {
-    clearInterval(this.#checkpointTimer);
+    clearInterval(this.#scanTimer);
     await this.#changes.idle();
   }
 
@@ -344,9 +344,9 @@ export class Domain {
 
   /**
    * Repeats the state's entry in the current segment, so that retention can delete older segments, and saves a
-   * checkpoint, so that startup stays fast.
+   * saved scan, so that startup stays fast.
    */
-  async #checkpoint(): Promise<void> {
+  async #saveScan(): Promise<void> {
     if (this.#recorded?.aging === true) await this.#record(this.inForce, 'confirmed');
     if (this.#recorded?.behind === true) await this.#recorded.save();
   }
@@ -364,10 +364,10 @@ export class Domain {
     });
   }
 
-  async #checkpointIfDue(): Promise<void> {
+  async #saveScanIfDue(): Promise<void> {
     if (this.#recorded?.aging !== true && this.#recorded?.behind !== true) return;
     await this.#changes
-      .run(() => this.#checkpoint())
+      .run(() => this.#saveScan())
       .catch((error: unknown) => {
         this.#parts.log('domain-mark-not-saved', errorOrigin(error));
       });

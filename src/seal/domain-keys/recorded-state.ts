@@ -1,7 +1,7 @@
 /**
- * Finds the last domain state in the journal: its epoch and hash. A checkpoint row stores the result up to some index,
- * so that startup reads only later entries. An old checkpoint only causes more reading, so a rolled-back store cannot
- * hide newer epochs. A forged checkpoint fails its MAC.
+ * Finds the last domain state in the journal: its epoch and hash. A row, the saved scan, stores the result up to some index,
+ * so that startup reads only later entries. An old saved scan only causes more reading, so a rolled-back store cannot
+ * hide newer epochs. A forged saved scan fails its MAC.
  */
 
 import { type Journal, type JournalEntry, JournalError } from '../../platform/audit/contract.ts';
@@ -20,19 +20,19 @@ export interface RecordedState {
   /** An index at or before the entry that records this state. Retention must keep all entries from here on. */
   readonly at: number;
 }
-interface Checkpoint extends RecordedState {
+interface SavedScan extends RecordedState {
   /** Entries before this one are accounted for. */
   readonly index: number;
 }
-const checkpointTable = settingTable.as<Checkpoint>();
+const savedScanTable = settingTable.as<SavedScan>();
 
-const NONE: Checkpoint = { index: 0, epoch: 0, sha256: '', at: 0 };
-/** The number of entries between checkpoints. Reading this many takes a fraction of a second. */
-const CHECKPOINT_INTERVAL = 50_000;
+const NONE: SavedScan = { index: 0, epoch: 0, sha256: '', at: 0 };
+/** The number of entries between saved scans. Reading this many takes a fraction of a second. */
+const SAVE_INTERVAL = 50_000;
 const NAME_FIELD = Buffer.from(`"name":"${STATE_EVENT}"`);
 
 export interface RecordingJournal extends Pick<Journal, 'size' | 'read' | 'catchUp'> {
-  /** The name in the id of the checkpoint row. */
+  /** The name in the id of the saved scan. */
   readonly name: string;
   /** Whether other nodes record states too. */
   readonly isShared: boolean;
@@ -43,15 +43,15 @@ export interface RecordingJournal extends Pick<Journal, 'size' | 'read' | 'catch
 }
 
 /**
- * Returns the last recorded state, reading from the checkpoint `mark`. Without one it reads the whole journal, as is
+ * Returns the last recorded state, reading from the saved scan `saved`. Without one it reads the whole journal, as is
  * needed if the store is new or its rows cannot be verified.
  */
 export const recordedSince = async (
   journal: Pick<Journal, 'read'>,
-  mark: Checkpoint = NONE,
+  saved: SavedScan = NONE,
 ): Promise<RecordedState> => {
-  let last: RecordedState = mark;
-  for await (const entry of journal.read(mark.index, 'own')) {
+  let last: RecordedState = saved;
+  for await (const entry of journal.read(saved.index, 'own')) {
     const state = stateIn(entry);
     // A node may record a state just after another node has replaced it.
     if (state !== undefined && state.epoch >= last.epoch) last = state;
@@ -93,14 +93,14 @@ export class RecordedStates {
     this.#rowId = `domain-recorded/${journal.name}`;
   }
 
-  /** Returns the last recorded state. Rejects with RowError if the checkpoint row fails verification. */
+  /** Returns the last recorded state. Rejects with RowError if the saved scan fails verification. */
   async read(): Promise<RecordedState> {
-    const stored = await this.#rows.get(checkpointTable, this.#rowId);
+    const stored = await this.#rows.get(savedScanTable, this.#rowId);
     await this.#journal.catchUp();
-    // A checkpoint beyond the end of the journal belongs to another journal.
-    const mark = stored !== undefined && stored.value.index <= this.#journal.size ? stored.value : NONE;
-    this.#index = mark.index;
-    this.note(await recordedSince(this.#journal, mark));
+    // A saved scan beyond the end of the journal belongs to another journal.
+    const saved = stored !== undefined && stored.value.index <= this.#journal.size ? stored.value : NONE;
+    this.#index = saved.index;
+    this.note(await recordedSince(this.#journal, saved));
     return this.#last;
   }
 
@@ -115,31 +115,31 @@ export class RecordedStates {
     return this.#last.at < this.#journal.lastSegment;
   }
 
-  /** Whether a new checkpoint is due. */
+  /** Whether a new saved scan is due. */
   get behind(): boolean {
-    return this.#journal.size - this.#index >= CHECKPOINT_INTERVAL;
+    return this.#journal.size - this.#index >= SAVE_INTERVAL;
   }
 
   async save(): Promise<void> {
     if (this.#journal.isShared) return this.#saveShared();
     const index = this.#journal.size;
-    const before = await this.#rows.get(checkpointTable, this.#rowId);
-    const value: Checkpoint = { ...this.#last, index };
-    await this.#rows.commit(checkpointTable.upsert(this.#rowId, before, value));
+    const before = await this.#rows.get(savedScanTable, this.#rowId);
+    const value: SavedScan = { ...this.#last, index };
+    await this.#rows.commit(savedScanTable.upsert(this.#rowId, before, value));
     this.#index = index;
   }
 
   /** Other nodes may have recorded states, so the entries are read. The first node that finds this due does it. */
   async #saveShared(): Promise<void> {
-    const before = await this.#rows.get(checkpointTable, this.#rowId);
+    const before = await this.#rows.get(savedScanTable, this.#rowId);
     await this.#journal.catchUp();
     const index = this.#journal.size;
-    const mark = before !== undefined && before.value.index <= index ? before.value : NONE;
-    this.#index = mark.index;
+    const saved = before !== undefined && before.value.index <= index ? before.value : NONE;
+    this.#index = saved.index;
     if (!this.behind) return;
-    const value: Checkpoint = { ...(await recordedSince(this.#journal, mark)), index };
+    const value: SavedScan = { ...(await recordedSince(this.#journal, saved)), index };
     try {
-      await this.#rows.commit(checkpointTable.upsert(this.#rowId, before, value));
+      await this.#rows.commit(savedScanTable.upsert(this.#rowId, before, value));
     } catch (error) {
       if (!isConflict(error)) throw error;
     }

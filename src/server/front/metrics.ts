@@ -21,14 +21,14 @@ type Samples = readonly (readonly [label: string, value: number])[];
 type Source = MonitoredFront & Awaited<ReturnType<typeof inspect>>;
 
 /** A metric that is read at each scrape. If its name ends in `_total`, it is a counter. */
-interface Row {
+interface Metric {
   readonly help: string;
   readonly label: string | undefined;
   readonly read: (source: Source) => Samples;
 }
 
-const by = (label: string, help: string, read: Row['read']): Row => ({ help, label, read });
-const single = (help: string, read: (source: Source) => number): Row => ({
+const by = (label: string, help: string, read: Metric['read']): Metric => ({ help, label, read });
+const single = (help: string, read: (source: Source) => number): Metric => ({
   help,
   label: undefined,
   read: (source) => [['', read(source)]],
@@ -42,7 +42,7 @@ const known = (values: Readonly<Record<string, number | undefined>>): Samples =>
 const STORE_STATES = ['CONNECTED', 'CONNECTING', 'FAILED', 'DISCONNECTED', 'DISCONNECTING'];
 const BUCKETS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1, 5, 30];
 
-const rows: Readonly<Record<string, Row>> = {
+const rows: Readonly<Record<string, Metric>> = {
   problem: by('kind', '1 while the server has this problem.', ({ monitor, problems }) =>
     monitor.kinds.map(({ kind: each }) => [each, Number(problems.some(({ kind }) => kind === each))]),
   ),

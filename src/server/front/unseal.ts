@@ -2,7 +2,7 @@
 
 import { readFile } from 'node:fs/promises';
 import { backupTable } from '../../backup/record.ts';
-import { readRestoreMark, verifyRestored } from '../../backup/restore/mark.ts';
+import { readPendingRestore, verifyRestored } from '../../backup/restore/pending-restore.ts';
 import { moveJournal } from '../../backup/restore/target-store.ts';
 import type { Log } from '../../core/log.ts';
 import { checkRowsAtStart, followJournal } from '../../log/check-rows.ts';
@@ -41,7 +41,7 @@ export async function unseal(
   const engine = reloadingEngine(client, () => domain.refresh());
   const authenticator = engineAuthenticator(engine);
   const rows = await openRows(domain.guardedStore, authenticator);
-  const restore = await readRestoreMark(settings.data);
+  const restore = await readPendingRestore(settings.data);
   await domain.load();
   // This listener comes first, so that the others can use a new key.
   rows.watch({ name: domainRow.table }, () => domain.refresh());

@@ -19,7 +19,7 @@ import { protectLinkedRole } from './service-links.ts';
  */
 const IAM_REGION = assertDefined(parseRegion('us-east-1'), 'Region');
 
-interface Row<Input, Output, Found> {
+interface IamOperation<Input, Output, Found> {
   readonly on: EntityResolver<Input, Found>;
   readonly readOnly: boolean;
   run(input: Input, call: IamCall, found: Found, iam: Iam): MaybePromise<Output>;
@@ -33,7 +33,7 @@ const define = operationsOf<typeof model, Iam>();
  */
 export const operation = <N extends NameIn<typeof model>, Found>(
   name: N,
-  { on, readOnly, run }: Row<InputOf<typeof model, N>, OutputOf<typeof model, N>, Found>,
+  { on, readOnly, run }: IamOperation<InputOf<typeof model, N>, OutputOf<typeof model, N>, Found>,
 ) =>
   define<N, Iam>(name, {
     readOnly,

@@ -11,7 +11,7 @@ import type { StoredExternalStore } from './external-store.ts';
 import type { StoredKeyStore } from './key-store.ts';
 import type { KeyForms, StoredKey } from './keys.ts';
 import type { Kms, KmsCall } from './kms.ts';
-import type { ConditionMembers, KeyTarget, Subject } from './rules/condition-values.ts';
+import type { ConditionMembers, ConditionSource, KeyTarget } from './rules/condition-values.ts';
 import type { KeyRule } from './rules/key-rule.ts';
 
 export interface Common<Input> {
@@ -50,7 +50,7 @@ export interface AccountRow<Input, Output> extends Common<Input> {
   /** Returns the ARN to authorise the call against. Default: `*`. */
   resource?(input: Input, call: KmsCall): string;
   /** The key that a request creates, for condition keys. */
-  newKey?(input: Input, call: KmsCall): Subject['newKey'];
+  newKey?(input: Input, call: KmsCall): ConditionSource['newKey'];
   run(input: Input, call: KmsCall, kms: Kms): MaybePromise<Output>;
 }
 

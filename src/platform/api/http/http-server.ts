@@ -72,7 +72,10 @@ export const tlsVersionOf = (socket: Socket): string | undefined =>
   socket instanceof TLSSocket ? (socket.getProtocol() ?? undefined) : undefined;
 
 /** Detaches Node's listeners for `event`, and returns a function that passes a socket to them. */
-export function takeListeners(server: Server, event: HttpServer['opened']): (socket: Socket) => void {
+export function detachConnectionHandler(
+  server: Server,
+  event: HttpServer['opened'],
+): (socket: Socket) => void {
   const listeners = server.listeners(event);
   server.removeAllListeners(event);
   return (socket) => {

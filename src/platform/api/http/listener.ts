@@ -39,11 +39,11 @@ import {
 } from './http-replies.ts';
 import {
   createHttpServer,
+  detachConnectionHandler,
   type HttpServer,
   isClient,
   type ListenerCertificate,
   listening,
-  takeListeners,
   tlsVersionOf,
 } from './http-server.ts';
 import { type ListenerLimits, standardLimits } from './listener-limits.ts';
@@ -127,13 +127,13 @@ export class HttpListener {
   #admitAll(): RawConnections | undefined {
     const server = this.#server;
     const { opened } = this.#http;
-    const toNode = takeListeners(server, opened);
+    const toNode = detachConnectionHandler(server, opened);
     // Raw connections cannot send `102 Processing`, and add no headers.
     const isRaw = this.#limits.heartbeatMs === 0 && this.#options.headers === undefined;
     const rawConnections = isRaw ? this.#openRawConnections(toNode) : undefined;
     const open = (socket: Socket): void =>
       rawConnections === undefined ? toNode(socket) : rawConnections.open(socket);
-    const begin = opened === 'connection' ? open : takeListeners(server, 'connection');
+    const begin = opened === 'connection' ? open : detachConnectionHandler(server, 'connection');
     server.on('connection', (socket: Socket) => {
       if (this.#admission.admit(socket)) begin(socket);
     });

@@ -53,7 +53,7 @@ const RECENT_PROOFS = 16;
 /** Each anchor replaces this row. The commits of nodes expect its version, so that none names an outdated anchor. */
 const FENCE = { table: snapshotTable.name, id: 'anchor' } as const;
 
-interface Fence {
+interface RowFence {
   readonly version: number;
   readonly after: string | undefined;
 }
@@ -89,7 +89,7 @@ export class RowLog {
   #anchor: string | undefined;
   /** Whether an entry has followed that anchor. The digest would not show a row that was added and removed again. */
   #hasChanged = false;
-  #fence: Fence | undefined;
+  #fence: RowFence | undefined;
   /** A single server's commits wait for this. */
   #pause: Promise<void> | undefined;
   /** The tables that the change feed has named since the journal was read. Each mention has an object of its own. */
@@ -272,7 +272,7 @@ export class RowLog {
   }
 
   /** The row is read first, so the anchor is never older than its version. */
-  readonly #readFence = async (): Promise<Fence> => {
+  readonly #readFence = async (): Promise<RowFence> => {
     const row = await this.#parts.store.get(FENCE.table, FENCE.id);
     await this.catchUp();
     // Other nodes may still know an anchor whose entry is gone.

@@ -7,13 +7,13 @@ import { entryAccount, entryTime } from '../entry.ts';
 import { FRAME_HEAD } from './frames.ts';
 import { segmentPath } from './segment-file.ts';
 import type { SegmentInfo } from './segment-index.ts';
-import { ENVELOPE_AT, type Mark } from './segment-reader.ts';
+import { ENVELOPE_AT, type SeekOffset } from './segment-reader.ts';
 
 /** A block is read whole. This size holds about a hundred ordinary events. */
 const BLOCK_BYTES = 128 * 1024;
 
 /** Consecutive records. Their times are not in order, because an event has the time at which its call arrived. */
-export interface Block extends Mark {
+export interface Block extends SeekOffset {
   earliest: number;
   latest: number;
 }
@@ -30,7 +30,10 @@ export class AccountIndexBuilder implements AccountIndex {
   readonly accounts = new Map<string, number[]>();
 
   /** Adds the events of one write, which begins at the given place. */
-  addWrite(events: readonly (EncodedEvent & { facts?: EventFacts })[], { index, log, bodies }: Mark): void {
+  addWrite(
+    events: readonly (EncodedEvent & { facts?: EventFacts })[],
+    { index, log, bodies }: SeekOffset,
+  ): void {
     const at = { index, log, bodies };
     for (const event of events) {
       this.add(at, event.facts?.account ?? entryAccount(event), event.facts?.time ?? entryTime(event));
@@ -40,7 +43,7 @@ export class AccountIndexBuilder implements AccountIndex {
     }
   }
 
-  add({ index, log, bodies }: Mark, account: string, time: number): void {
+  add({ index, log, bodies }: SeekOffset, account: string, time: number): void {
     const block = this.blocks.at(-1);
     if (block === undefined || log + bodies - block.log - block.bodies >= BLOCK_BYTES)
       this.blocks.push({ index, log, bodies, earliest: time, latest: time });

@@ -3,7 +3,7 @@ import type { AccountRange, AccountStep, JournalEntry } from '../contract.ts';
 import { entryAccount, entryTime, eventId } from '../entry.ts';
 import { type AccountIndex, readAccountIndex, writeAccountIndex } from './account-index.ts';
 import type { SegmentInfo } from './segment-index.ts';
-import { type Mark, SegmentReader, type Sizes } from './segment-reader.ts';
+import { type SeekOffset, SegmentReader, type Sizes } from './segment-reader.ts';
 import { scanSegment } from './segment-scan.ts';
 
 export class AccountReader {
@@ -44,7 +44,7 @@ export class AccountReader {
   /** Each record's own envelope decides whose it is, so a wrong index cannot reveal another account's. */
   async #readBlock(
     first: number,
-    start: Mark,
+    start: SeekOffset,
     end: Sizes,
     account: string,
   ): Promise<readonly JournalEntry[]> {

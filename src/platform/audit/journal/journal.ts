@@ -20,7 +20,7 @@ import { Batch } from './batch.ts';
 import { CommitDelay } from './commit-delay.ts';
 import { type Recovered, recover } from './recovery.ts';
 import { removeSegments } from './retention.ts';
-import { markBefore, type SegmentInfo, writeSegmentIndex } from './segment-index.ts';
+import { offsetBefore, type SegmentInfo, writeSegmentIndex } from './segment-index.ts';
 import { SegmentReader, type Sizes } from './segment-reader.ts';
 import { SegmentWriter } from './segment-writer.ts';
 
@@ -242,7 +242,7 @@ export class FileJournal implements ServerJournal {
     const isLast = index >= writer.first || info === undefined;
     const { first, marks } = isLast ? writer : info;
     const sizes = (): Sizes => (isLast ? writer.sizes : info);
-    const reader = await SegmentReader.open(this.#folder, first, markBefore(marks, index), sizes).catch(
+    const reader = await SegmentReader.open(this.#folder, first, offsetBefore(marks, index), sizes).catch(
       (error: unknown) => {
         // Retention may have removed the segment in the meantime.
         if (first >= this.first) throw error;

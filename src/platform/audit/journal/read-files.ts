@@ -10,7 +10,7 @@ import { eventId } from '../entry.ts';
 import { isExpired } from './retention.ts';
 import { HEADER_SIZE, segmentPath, segmentsAmong } from './segment-file.ts';
 import { readSegmentIndex, type SegmentInfo } from './segment-index.ts';
-import { type Mark, SegmentReader, type SegmentRecord, type Sizes } from './segment-reader.ts';
+import { type SeekOffset, SegmentReader, type SegmentRecord, type Sizes } from './segment-reader.ts';
 import { isAtEnd, measureTornWrite } from './torn-write.ts';
 
 const POLL_MS = 200;
@@ -107,7 +107,7 @@ async function* readSegment(
   first: number,
   { from = 0, follow }: ReadOptions = {},
 ): AsyncGenerator<JournalEntry, boolean> {
-  let mark: Mark | undefined;
+  let mark: SeekOffset | undefined;
   for (;;) {
     // Check this before reading, because a segment is complete only once there is a later one.
     const isClosed = (await journalSegments(folder)).some((index) => index > first);
@@ -127,7 +127,7 @@ async function* readSegment(
 }
 
 interface PartEnd {
-  readonly mark: Mark;
+  readonly mark: SeekOffset;
   /** Whether both files have no data after the mark, only preallocated space. */
   readonly isWhole: boolean;
   readonly damage: JournalError;
@@ -138,7 +138,7 @@ async function* readPart(
   folder: string,
   first: number,
   from: number,
-  mark: Mark | undefined,
+  mark: SeekOffset | undefined,
 ): AsyncGenerator<JournalEntry, PartEnd> {
   let sizes: Sizes = { log: 0, bodies: 0 };
   const reader = await SegmentReader.open(folder, first, mark, () => sizes);
@@ -153,14 +153,14 @@ async function* readPart(
 }
 
 /** Rejects unless the incomplete record is part of a write in progress, or of one that a kill interrupted. */
-async function checkEnd(folder: string, first: number, mark: Mark): Promise<void> {
+async function checkEnd(folder: string, first: number, mark: SeekOffset): Promise<void> {
   await delay(POLL_MS);
   // A running server may have written during the first check, so check twice.
   await checkRecord(folder, first, mark).catch(() => checkRecord(folder, first, mark));
 }
 
 /** Rejects unless the record is complete by now, or is a torn write. */
-async function checkRecord(folder: string, first: number, mark: Mark): Promise<void> {
+async function checkRecord(folder: string, first: number, mark: SeekOffset): Promise<void> {
   const reader = await SegmentReader.open(folder, first, mark);
   try {
     do {

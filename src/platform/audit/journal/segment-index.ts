@@ -8,10 +8,10 @@ import { hash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { replaceFileDurably } from '../../files/durable-file.ts';
 import { segmentPath } from './segment-file.ts';
-import type { Mark } from './segment-reader.ts';
+import type { SeekOffset } from './segment-reader.ts';
 
 /** The index has a mark for about one record in this many. */
-const MARK_EVERY = 4096;
+const OFFSET_EVERY = 4096;
 
 export interface SegmentInfo {
   readonly first: number;
@@ -23,7 +23,7 @@ export interface SegmentInfo {
   readonly chain: string;
   /** Time of the last record, ms since the epoch. */
   readonly lastTime: number;
-  readonly marks: readonly Mark[];
+  readonly marks: readonly SeekOffset[];
 }
 
 /** Creates or replaces the index file, atomically and durably. */
@@ -46,9 +46,9 @@ export async function readSegmentIndex(folder: string, first: number): Promise<S
 }
 
 /** Whether the index should have a mark at this record, if it begins a write. */
-export const isMarkDue = (marks: readonly Mark[], index: number): boolean =>
-  index >= (marks.at(-1)?.index ?? Number.NEGATIVE_INFINITY) + MARK_EVERY;
+export const isOffsetDue = (marks: readonly SeekOffset[], index: number): boolean =>
+  index >= (marks.at(-1)?.index ?? Number.NEGATIVE_INFINITY) + OFFSET_EVERY;
 
 /** Returns the last mark at or before `index`. */
-export const markBefore = (marks: readonly Mark[], index: number): Mark | undefined =>
+export const offsetBefore = (marks: readonly SeekOffset[], index: number): SeekOffset | undefined =>
   marks.findLast((mark) => mark.index <= index);

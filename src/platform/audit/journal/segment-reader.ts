@@ -19,14 +19,14 @@ export const LEAF_SIZE = 32;
 export const ENVELOPE_AT = LEAF_SIZE + 1;
 
 /** Where a record begins in both files. */
-export interface Mark {
+export interface SeekOffset {
   readonly index: number;
   readonly log: number;
   readonly bodies: number;
 }
 
 /** A record whose buffers are views of the reader's memory. They are valid until the next `more`. */
-export interface SegmentRecord extends Mark {
+export interface SegmentRecord extends SeekOffset {
   readonly leaf: Buffer;
   readonly envelope: Buffer;
   /** Empty when erased. */
@@ -39,7 +39,7 @@ export interface Sizes {
 }
 
 /** Why reading stopped: at the `end` of the file, which may be within a record, or at a damaged record. */
-export interface Stop extends Mark {
+export interface Stop extends SeekOffset {
   readonly why: 'end' | 'damage';
   readonly file: FileKind;
   readonly detail: string;
@@ -66,7 +66,7 @@ export class SegmentReader {
     folder: string,
     header: SegmentHeader,
     files: SegmentReader['files'],
-    mark: Mark,
+    mark: SeekOffset,
     sizes?: () => Sizes,
   ) {
     this.folder = folder;
@@ -84,7 +84,12 @@ export class SegmentReader {
    * Opens a segment at `mark`, by default at its first record. Reading ends at `sizes`, by default at the end of the
    * files. Throws JournalError `corrupt` if a header is invalid.
    */
-  static async open(folder: string, first: number, mark?: Mark, sizes?: () => Sizes): Promise<SegmentReader> {
+  static async open(
+    folder: string,
+    first: number,
+    mark?: SeekOffset,
+    sizes?: () => Sizes,
+  ): Promise<SegmentReader> {
     const log = await openSegmentFile(folder, first, 'log');
     try {
       const bodies = await openSegmentFile(folder, first, 'bodies');
@@ -106,7 +111,7 @@ export class SegmentReader {
     return this.#files;
   }
   /** Where the next record begins. */
-  get mark(): Mark {
+  get mark(): SeekOffset {
     return { index: this.#index, log: this.#log.offset, bodies: this.#bodies.offset };
   }
   get stop(): Stop | undefined {

@@ -6,8 +6,8 @@ import type { Hash } from 'node:crypto';
 import { entryAccount, entryTime, isLostEntry } from '../entry.ts';
 import { AccountIndexBuilder } from './account-index.ts';
 import { chainStart, type SegmentHeader } from './segment-file.ts';
-import { isMarkDue } from './segment-index.ts';
-import { LEAF_SIZE, type Mark, SegmentReader, type Sizes } from './segment-reader.ts';
+import { isOffsetDue } from './segment-index.ts';
+import { LEAF_SIZE, type SeekOffset, SegmentReader, type Sizes } from './segment-reader.ts';
 import { measureTornWrite } from './torn-write.ts';
 
 export interface ScannedSegment {
@@ -22,7 +22,7 @@ export interface ScannedSegment {
   /** Whether a repair has replaced entries, and so changed the chain value. */
   readonly hasLostEntries: boolean;
   readonly lastTime: number;
-  readonly marks: readonly Mark[];
+  readonly marks: readonly SeekOffset[];
   readonly byAccount: AccountIndexBuilder;
 }
 
@@ -43,14 +43,14 @@ export async function scanSegment(folder: string, first: number, last: boolean):
 
 async function readAll(reader: SegmentReader, last: boolean) {
   const chain = chainStart(reader.header);
-  const marks: Mark[] = [];
+  const marks: SeekOffset[] = [];
   const leaves = Buffer.alloc(LEAF_SIZE * 1024);
   let [pending, lastTime, hasLostEntries] = [0, 0, false];
   const byAccount = new AccountIndexBuilder();
   do {
     for (let record = reader.take(); record !== undefined; record = reader.take()) {
       const { index, log, bodies } = record;
-      if (isMarkDue(marks, index)) marks.push({ index, log, bodies });
+      if (isOffsetDue(marks, index)) marks.push({ index, log, bodies });
       pending += record.leaf.copy(leaves, pending);
       if (pending === leaves.length) {
         chain.update(leaves);

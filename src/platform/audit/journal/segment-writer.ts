@@ -12,8 +12,8 @@ import {
   type SegmentHeader,
   segmentPath,
 } from './segment-file.ts';
-import { isMarkDue, type SegmentInfo } from './segment-index.ts';
-import type { Mark, Sizes } from './segment-reader.ts';
+import { isOffsetDue, type SegmentInfo } from './segment-index.ts';
+import type { SeekOffset, Sizes } from './segment-reader.ts';
 import type { ScannedSegment } from './segment-scan.ts';
 
 const KINDS = ['log', 'bodies'] as const;
@@ -30,7 +30,7 @@ interface State {
   log: number;
   bodies: number;
   readonly chain: Hash;
-  readonly marks: Mark[];
+  readonly marks: SeekOffset[];
   readonly byAccount: AccountIndexBuilder;
 }
 
@@ -86,7 +86,7 @@ export class SegmentWriter {
   get sizes(): Sizes {
     return this.#state;
   }
-  get marks(): readonly Mark[] {
+  get marks(): readonly SeekOffset[] {
     return this.#state.marks;
   }
   get byAccount(): AccountIndex {
@@ -100,7 +100,7 @@ export class SegmentWriter {
     for (const kind of KINDS) setWriteNumber(chunk[kind], state.count);
     await allDone(KINDS.map((kind) => files[kind].write(chunk[kind], state[kind])));
     const start = { index: this.first + state.count, log: state.log, bodies: state.bodies };
-    if (isMarkDue(state.marks, start.index)) state.marks.push(start);
+    if (isOffsetDue(state.marks, start.index)) state.marks.push(start);
     state.byAccount.addWrite(chunk.events, start);
     state.count += chunk.events.length;
     state.log += chunk.log.length;

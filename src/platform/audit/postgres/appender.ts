@@ -21,7 +21,7 @@ import { Writer } from './writers.ts';
 const BATCH_BYTES = MIB;
 
 /** Returns a row whose existence means that this node's row key is being replaced, so that it must not append. */
-export type Fence = () => RowRef | undefined;
+export type AppendFence = () => RowRef | undefined;
 
 interface PendingBatch extends PromiseWithResolvers<void> {
   readonly events: LogRecord[];
@@ -35,7 +35,7 @@ export class Appender {
   readonly listeners = new Set<() => void>();
   readonly #parts: LogParts;
   readonly #head: () => Head;
-  readonly #fence: Fence;
+  readonly #fence: AppendFence;
   readonly #commitDelay = new CommitDelay();
   /** The envelopes of events that a commit has inserted. */
   readonly #committed = new WeakSet<Uint8Array>();
@@ -44,7 +44,7 @@ export class Appender {
   #work: Promise<void> | undefined;
   #lastAppend: Promise<void> = Promise.resolve();
 
-  constructor(parts: LogParts, head: () => Head, fence: Fence = () => undefined) {
+  constructor(parts: LogParts, head: () => Head, fence: AppendFence = () => undefined) {
     this.#fence = fence;
     this.#parts = parts;
     this.#head = head;

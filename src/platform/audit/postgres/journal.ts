@@ -17,7 +17,7 @@ import {
   type ServerJournal,
 } from '../contract.ts';
 import { type EventAccount, JOURNAL_TAMPERED, lockholmEvent } from '../lockholm-event.ts';
-import { Appender, type Fence, journalFailure } from './appender.ts';
+import { Appender, type AppendFence, journalFailure } from './appender.ts';
 import { damaged, type Head } from './format.ts';
 import { createHead, type LogParts, readHead, type StoredHead } from './head.ts';
 import { expireSegments, replaceLogMacs } from './maintenance.ts';
@@ -29,7 +29,7 @@ export interface PostgresJournalOptions {
   readonly clock: Clock;
   readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
   readonly home: EventAccount;
-  readonly fence?: Fence;
+  readonly fence?: AppendFence;
 }
 
 /** Numbering gives up after this many runs in which the journal does not grow. */

@@ -76,7 +76,7 @@ export function openSharedAudit(options: SharedAuditOptions): Audit<PostgresJour
     },
     keyOutputs: async (keyArn) => (await views()).keyOutputs(keyArn),
     accessKeyUse: async (accessKeyId) => (await views()).accessKeyUse(accessKeyId),
-    receipts: async (topic) => (await views()).receipts(topic),
+    deliveries: async (topic) => (await views()).deliveries(topic),
     permissionsChangedAt: async () => (await views()).permissionsChangedAt,
     refusals: searchRefusals(journal),
     get lastTimeFound() {

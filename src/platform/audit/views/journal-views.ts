@@ -13,10 +13,10 @@ import type { FileJournal } from '../journal/journal.ts';
 import { JOURNAL_TAMPERED } from '../lockholm-event.ts';
 import { type AccessKeyUse, AccessKeyUsesView } from './access-key-uses.ts';
 import { type CountersView, parseOpenSessions } from './counters.ts';
+import { DeliveriesView, type Delivery } from './deliveries.ts';
 import { Inventory, positionId } from './inventory.ts';
 import { type KeyOutputs, KeyOutputsView } from './key-outputs.ts';
 import { type KeyUsage, LastUsageView } from './last-usage.ts';
-import { type Receipt, ReceiptsView } from './receipts.ts';
 import { type CheckViews, Sources } from './sources.ts';
 import type { ViewRows } from './view-rows.ts';
 
@@ -128,7 +128,7 @@ export class JournalViews {
   /** Returns the counts of ciphertexts, data keys and plaintexts that a key has produced. */
   readonly keyOutputs: (keyArn: string) => Promise<KeyOutputs>;
   /** Returns who was issued credentials, or who received plaintext of a key or bucket. */
-  readonly receipts: (topic: string) => Promise<readonly Receipt[]>;
+  readonly deliveries: (topic: string) => Promise<readonly Delivery[]>;
   /** The last request that an access key signed. */
   readonly accessKeyUse: (accessKeyId: string) => Promise<AccessKeyUse | undefined>;
   /**
@@ -143,7 +143,7 @@ export class JournalViews {
   readonly #lastUsage: LastUsageView;
   readonly #keyOutputs: KeyOutputsView;
   readonly #accessKeys: AccessKeyUsesView;
-  readonly #receipts: ReceiptsView;
+  readonly #deliveries: DeliveriesView;
   readonly #inventory: Inventory;
   /** The position row that this run began with, until the row names this run. */
   #unannounced: JsonObject | undefined;
@@ -170,8 +170,8 @@ export class JournalViews {
     this.counters = parts.counters;
     this.#keyOutputs = new KeyOutputsView(node, this.#inventory, parts.role === 'reader');
     this.#accessKeys = new AccessKeyUsesView(node, this.#inventory);
-    this.#receipts = new ReceiptsView(node, this.#inventory);
-    this.receipts = (topic) => this.#receipts.get(parts.rows, topic);
+    this.#deliveries = new DeliveriesView(node, this.#inventory);
+    this.deliveries = (topic) => this.#deliveries.get(parts.rows, topic);
     this.accessKeyUse = (accessKeyId) => this.#accessKeys.get(parts.rows, accessKeyId);
     this.keyOutputs = (keyArn) => this.#keyOutputs.get(parts.rows, keyArn);
     this.lastUsage = {
@@ -195,15 +195,15 @@ export class JournalViews {
     if (role !== 'reader') await this.counters.load(rows);
     if (typeof row?.changedAt === 'number' && role !== undefined) this.permissionsChangedAt = row.changedAt;
     const from = row === undefined ? 0 : this.#applied;
-    if (hasGap || from < journal.first) this.#receipts.recordGap(await firstTime(this.#parts));
+    if (hasGap || from < journal.first) this.#deliveries.recordGap(await firstTime(this.#parts));
     this.#applied = Math.max(from, journal.first);
     let needsCounts = role !== 'reader';
     this.#sources.load(row?.sources);
     for await (const entry of journal.read(this.#applied)) {
       const facts = entryFacts(entry);
-      if (row === undefined && facts.name === 'JournalCutShort') this.#receipts.recordGap(facts.time);
+      if (row === undefined && facts.name === 'JournalCutShort') this.#deliveries.recordGap(facts.time);
       // The time of a lost entry is not known, but the next entry is later.
-      if (this.#last && isLostEntry(this.#last)) this.#receipts.recordGap(facts.time);
+      if (this.#last && isLostEntry(this.#last)) this.#deliveries.recordGap(facts.time);
       // After a clean stop no key use is left to apply, so the counts of all keys need not be read.
       if (needsCounts && facts.uses.length > 0) {
         needsCounts = false;
@@ -244,7 +244,7 @@ export class JournalViews {
   async advance(): Promise<void> {
     for await (const entry of this.#parts.journal.read(this.#applied)) {
       const facts = entryFacts(entry);
-      if (entry.index > this.#applied) this.#receipts.recordGap(facts.time);
+      if (entry.index > this.#applied) this.#deliveries.recordGap(facts.time);
       this.#apply(entry, facts);
       if (this.#parts.role !== 'leader') continue;
       if (this.#isDue || facts.name === ROW_REFUSED) await this.#lead(facts);
@@ -254,7 +254,7 @@ export class JournalViews {
   /** Checks a row that another node refused, and flushes if that is due. Rejects if the rows cannot be written. */
   async #lead({ type, name, additionalEventData }: EntryFacts): Promise<void> {
     if (type === 'LockholmEvent' && name === ROW_REFUSED)
-      await this.#receipts.recheck(this.#parts.rows, String(additionalEventData?.row));
+      await this.#deliveries.recheck(this.#parts.rows, String(additionalEventData?.row));
     if (!this.#isDue) return;
     await this.write();
     if (this.#written !== this.#applied) throw new Error('the journal views could not be stored');
@@ -294,12 +294,12 @@ export class JournalViews {
       this.#lastUsage.apply(facts);
       this.#accessKeys.apply(facts);
       this.#keyOutputs.apply(entry, facts);
-      this.#receipts.apply(entry, facts);
+      this.#deliveries.apply(entry, facts);
       this.counters.apply(facts);
     }
     if (!facts.readOnly && !KEEPS_PERMISSIONS.has(facts.name)) this.permissionsChangedAt = this.#clock.now();
     if (facts.name === JOURNAL_TAMPERED && facts.type === 'LockholmEvent')
-      this.#receipts.recordGap(facts.time);
+      this.#deliveries.recordGap(facts.time);
     this.#applied = entry.index + 1;
     this.#last = entry;
     if (this.#parts.role === undefined && this.#isDue && !this.#isClosed) void this.write();
@@ -310,7 +310,7 @@ export class JournalViews {
       this.#lastUsage.size,
       this.#keyOutputs.size,
       this.#accessKeys.size,
-      this.#receipts.size,
+      this.#deliveries.size,
     );
     const entries = this.#parts.role === undefined ? WRITE_ENTRIES : SHARED_WRITE_ENTRIES;
     return this.#applied - this.#written >= entries || keys >= WRITE_KEYS;
@@ -331,7 +331,7 @@ export class JournalViews {
       ...(leaf !== undefined && { leaf }),
       ...(this.#parts.role ? { changedAt: this.permissionsChangedAt } : { sources: this.#sources.toJson() }),
     };
-    const views = [this.#keyOutputs, this.#lastUsage, this.#accessKeys, this.counters, this.#receipts];
+    const views = [this.#keyOutputs, this.#lastUsage, this.#accessKeys, this.counters, this.#deliveries];
     try {
       // Entries that are applied meanwhile may get into the rows before the position covers them, which is harmless.
       await this.#inventory.beginFlush(rows);

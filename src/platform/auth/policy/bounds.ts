@@ -11,11 +11,11 @@ import {
   compileCondition,
   compileResources,
 } from './compile.ts';
-import { type Allowance, decide, type Policies, type Subject } from './decide.ts';
+import { type Allowance, decide, type Policies, type PolicySubject } from './decide.ts';
 import type { Condition } from './document.ts';
 import { conditionText } from './explain.ts';
 import { lowerCase, VALUE_STEPS } from './pattern.ts';
-import { type Principal, principalName } from './principal.ts';
+import { type PolicyPrincipal, principalName } from './principal.ts';
 
 export const OPEN = 'open';
 type Truth = boolean | typeof OPEN;
@@ -25,7 +25,7 @@ export type FixedKeys = (key: string) => ConditionValues | typeof OPEN;
 
 export interface CallerSet {
   /** Has only the names that all members share. */
-  readonly principal: Principal;
+  readonly principal: PolicyPrincipal;
   /** Whether some member has this name, in the form of `principalName`. */
   readonly mayBeNamed: (name: string) => boolean;
   readonly keys: FixedKeys;
@@ -55,7 +55,7 @@ export interface Bounds {
 /** Returns whether none, some or all of the requests are allowed. In doubt, or if the budget runs out, it is `maybe`. */
 export function bounds(
   set: RequestSet,
-  subject: Subject,
+  subject: PolicySubject,
   policies: Pick<Policies, 'identity' | 'resource' | 'boundary' | 'grant'>,
 ): Bounds {
   const rounding = new Rounding(set);

@@ -3,17 +3,22 @@
  * Source: IAM user guide, "AWS global condition context keys" and "Variables and tags", table of principal values.
  */
 import { type AccountId, parseAccountId, parseArn } from '../../../core/ids.ts';
-import { type Principal, principalName } from './principal.ts';
+import { type PolicyPrincipal, principalName } from './principal.ts';
 
-export interface Caller {
-  readonly principal: Principal;
+export interface PolicyCaller {
+  readonly principal: PolicyPrincipal;
   /** Condition keys in lower case. */
   readonly keys: Readonly<Record<string, string>>;
 }
 
-const PRINCIPAL_WITHOUT_ACCOUNT: Principal = { account: undefined, isRoot: false, names: [], source: [] };
+const PRINCIPAL_WITHOUT_ACCOUNT: PolicyPrincipal = {
+  account: undefined,
+  isRoot: false,
+  names: [],
+  source: [],
+};
 
-export const anonymousCaller: Caller = {
+export const anonymousCaller: PolicyCaller = {
   principal: PRINCIPAL_WITHOUT_ACCOUNT,
   keys: {
     'aws:principaltype': 'Anonymous',
@@ -23,7 +28,7 @@ export const anonymousCaller: Caller = {
 };
 
 /** Returns a caller without an account: an AWS service, or an identity provider whose token is exchanged for a role. */
-export function outsideCaller(kind: 'Service' | 'Federated', name: string): Caller {
+export function outsideCaller(kind: 'Service' | 'Federated', name: string): PolicyCaller {
   return {
     principal: { ...PRINCIPAL_WITHOUT_ACCOUNT, names: [principalName(kind, name), principalName(kind, '*')] },
     // Web identity requests are unsigned, and unsigned requests do not have these keys.
@@ -34,7 +39,7 @@ export function outsideCaller(kind: 'Service' | 'Federated', name: string): Call
 /**
  * Returns the caller for the ARN of a root, user, role or session, or undefined. A role represents all its sessions.
  */
-export function callerByArn(arn: string): Caller | undefined {
+export function callerByArn(arn: string): PolicyCaller | undefined {
   const { partition, service = '', account: number = '', resource = '' } = parseArn(arn) ?? {};
   const account = parseAccountId(number);
   const [type = '', ...path] = resource.split('/');
@@ -67,7 +72,7 @@ function describe(
   arn: string,
   names: readonly string[],
   source: readonly string[],
-): Caller {
+): PolicyCaller {
   const toNames = (arns: readonly string[]): readonly string[] =>
     arns.map((each) => principalName('AWS', each));
   return {
@@ -81,7 +86,7 @@ function describe(
   };
 }
 
-const withKey = ({ principal, keys }: Caller, key: string, value: string): Caller => ({
+const withKey = ({ principal, keys }: PolicyCaller, key: string, value: string): PolicyCaller => ({
   principal,
   keys: { ...keys, [key]: value },
 });

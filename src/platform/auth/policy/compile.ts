@@ -16,13 +16,13 @@ import {
 } from './pattern.ts';
 import {
   compilePrincipals,
-  type Principal,
+  type PolicyPrincipal,
   type PrincipalMatch,
   type PrincipalMatcher,
 } from './principal.ts';
 
 export interface AccessRequest extends Evaluation {
-  readonly principal: Principal;
+  readonly principal: PolicyPrincipal;
   /** In lower case, such as `kms:decrypt`, because actions are case-insensitive. */
   readonly action: string;
   /** An ARN, or `*` for actions without a resource. */

@@ -25,7 +25,7 @@ export interface Policies {
   readonly grant?: PrincipalMatch | undefined;
 }
 
-export interface Subject {
+export interface PolicySubject {
   readonly resourceAccount: AccountId | undefined;
   /**
    * Whether identity-based policies count only if the resource policy delegates to them. This is true for KMS keys and
@@ -64,7 +64,7 @@ const allowedBy = (...by: Allowance[]): Decision => ({ outcome: 'allowed', by })
  *
  * Across accounts, and with `policyIsRequired`, the resource policy or a grant must also allow the request.
  */
-export function decide(request: AccessRequest, subject: Subject, policies: Policies): Decision {
+export function decide(request: AccessRequest, subject: PolicySubject, policies: Policies): Decision {
   if (isDenied(request, policies)) return EXPLICIT_DENY;
   if (!everyLevelAllows(policies.rcp, request)) return implicitDeny('rcp');
   const { account, isRoot } = request.principal;

@@ -6,7 +6,7 @@ import Type, { type Static } from 'typebox';
 import { type AccountId, accountInArn, parseAccountId } from '../../../core/ids.ts';
 import { parseAs, SchemaError } from '../../../core/schema.ts';
 import { StepBudget } from '../../../core/step-budget.ts';
-import { anonymousCaller, type Caller, callerByArn, outsideCaller } from './caller.ts';
+import { anonymousCaller, callerByArn, outsideCaller, type PolicyCaller } from './caller.ts';
 import { type AccessRequest, type CompiledPolicy, compilePolicy } from './compile.ts';
 import { type Decision, decide, type Policies, type PolicyKind } from './decide.ts';
 import { type Attachment, PolicyError, readPolicy } from './document.ts';
@@ -147,7 +147,11 @@ const SERVICE_LINKED_ROLE = /:role\/aws-service-role\//;
  * Removes the control policies that do not apply to this request (Organizations user guide, "SCP effects on
  * permissions" and "RCP effects on permissions").
  */
-function withoutExemptions(policies: Policies, { action, context }: AccessRequest, caller: Caller): Policies {
+function withoutExemptions(
+  policies: Policies,
+  { action, context }: AccessRequest,
+  caller: PolicyCaller,
+): Policies {
   const isServiceLinked = SERVICE_LINKED_ROLE.test(context.get('aws:principalarn')?.[0] ?? '');
   return {
     ...policies,
@@ -185,7 +189,7 @@ function compileOne(document: unknown, name: string, attachment: Attachment): Co
 
 type CaseRequest = Static<typeof decisionCaseSchema>['request'];
 
-function callerOf(asked: CaseRequest['principal']): Caller {
+function callerOf(asked: CaseRequest['principal']): PolicyCaller {
   if (asked === 'anonymous') return anonymousCaller;
   if (typeof asked === 'object')
     return 'service' in asked
@@ -201,7 +205,7 @@ function callerOf(asked: CaseRequest['principal']): Caller {
 /** Derives condition values from the request, as AWS does. Values in the document take precedence. */
 function contextOf(
   { action, context = {} }: CaseRequest,
-  { principal, keys }: Caller,
+  { principal, keys }: PolicyCaller,
   resourceAccount: AccountId | undefined,
 ): Context {
   const now = Date.now();

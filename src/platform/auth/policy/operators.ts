@@ -18,13 +18,13 @@ import {
  */
 export type Comparison = (value: string, evaluation: Evaluation) => boolean | undefined;
 
-interface Row {
+interface OperatorRow {
   /** Whether the value is valid for this operator in a policy. */
   readonly accepts: (value: string) => boolean;
   readonly compile: (value: string, variables: boolean) => Comparison;
 }
 
-export interface Operator extends Row {
+export interface ConditionOperator extends OperatorRow {
   readonly quantifier: 'ForAllValues' | 'ForAnyValue' | undefined;
   /** Whether the operator negates another one, as StringNotEquals does. */
   readonly negated: boolean;
@@ -38,7 +38,7 @@ const PARSE_STEPS = 100;
 const always = (): boolean => true;
 
 /** A string comparison that supports policy variables. */
-const text = (wildcards: boolean): Row => ({
+const text = (wildcards: boolean): OperatorRow => ({
   accepts: always,
   compile: (expected, variables) => {
     const pattern = compilePattern(expected, { wildcards, variables });
@@ -50,7 +50,7 @@ const text = (wildcards: boolean): Row => ({
   },
 });
 
-const ignoringCase: Row = {
+const ignoringCase: OperatorRow = {
   accepts: always,
   compile: (expected, variables) => {
     const pattern = compilePattern(expected, { wildcards: false, variables });
@@ -63,7 +63,7 @@ const ignoringCase: Row = {
   },
 };
 
-const arn: Row = {
+const arn: OperatorRow = {
   accepts: always,
   compile: (expected, variables) => {
     const pattern = compileArnPattern(expected, variables);
@@ -90,7 +90,7 @@ function parseDate(value: string): number | undefined {
 const ordered = (
   parse: (value: string) => number | undefined,
   holds: (value: number, limit: number) => boolean,
-): Row => ({
+): OperatorRow => ({
   accepts: (value) => parse(value) !== undefined,
   compile: (expected) => {
     const limit = parse(expected);
@@ -102,19 +102,19 @@ const ordered = (
   },
 });
 
-const bool: Row = {
+const bool: OperatorRow = {
   accepts: (value) => /^(?:true|false|\$\{.*\})$/i.test(value),
   compile: ignoringCase.compile,
 };
 
 const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
-const binary: Row = {
+const binary: OperatorRow = {
   accepts: (value) => BASE64.test(value),
   compile: (expected) => (value) => (BASE64.test(value) ? value === expected : undefined),
 };
 
 const CIDR = /^([0-9a-fA-F.:]+)(?:\/([0-9]{1,3}))?$/;
-const address: Row = {
+const address: OperatorRow = {
   accepts: (value) => rangeOf(value) !== undefined,
   compile: (expected) => {
     const range = rangeOf(expected);
@@ -164,10 +164,13 @@ function rangeOf(cidr: string): (Address & { readonly hostBits: bigint }) | unde
 }
 
 /** Null tests whether the key is absent, so its comparison is never used. */
-const isNull: Row = { accepts: (value) => /^(?:true|false)$/i.test(value), compile: ignoringCase.compile };
+const isNull: OperatorRow = {
+  accepts: (value) => /^(?:true|false)$/i.test(value),
+  compile: ignoringCase.compile,
+};
 
 /** The positive operators by name. Their negated forms are in `negations`. */
-const rows: ReadonlyMap<string, Row> = new Map([
+const rows: ReadonlyMap<string, OperatorRow> = new Map([
   ['StringEquals', text(false)],
   ['StringEqualsIgnoreCase', ignoringCase],
   ['StringLike', text(true)],
@@ -204,14 +207,14 @@ const negations: ReadonlyMap<string, string> = new Map([
 const NAME = /^(?:(ForAllValues|ForAnyValue):)?([A-Za-z]+?)(IfExists)?$/;
 
 /** Parses an operator name with its quantifier and IfExists suffix. Returns undefined for an unknown operator. */
-export function operatorNamed(name: string): Operator | undefined {
+export function operatorNamed(name: string): ConditionOperator | undefined {
   const [, quantifier, base = '', ifExists] = NAME.exec(name) ?? [];
   const positive = negations.get(base);
   const row = rows.get(positive ?? base);
   if (row === undefined || (base === 'Null' && (quantifier ?? ifExists) !== undefined)) return undefined;
   return {
     ...row,
-    quantifier: quantifier as Operator['quantifier'],
+    quantifier: quantifier as ConditionOperator['quantifier'],
     negated: positive !== undefined,
     ifExists: ifExists !== undefined,
     isNull: base === 'Null',

@@ -5,7 +5,7 @@
 import type { AccountId } from '../../../core/ids.ts';
 import type { Principals } from './document.ts';
 
-export interface Principal {
+export interface PolicyPrincipal {
   /** The account that the caller belongs to. Services and anonymous callers have none. */
   readonly account: AccountId | undefined;
   readonly isRoot: boolean;
@@ -23,7 +23,10 @@ export interface Principal {
 export type PrincipalMatch = 'caller' | 'source' | 'account';
 
 /** Returns how closely a statement matches the caller, or undefined if it does not match. */
-export type PrincipalMatcher = (principal: Principal, hasBoundary: boolean) => PrincipalMatch | undefined;
+export type PrincipalMatcher = (
+  principal: PolicyPrincipal,
+  hasBoundary: boolean,
+) => PrincipalMatch | undefined;
 
 const ANYONE = 'AWS:*';
 const ROOT_NAME = /^AWS:([0-9]{12}):root$/;
@@ -48,8 +51,9 @@ export function compilePrincipals({ not, values }: Principals, effect: 'Allow' |
     for (const name of names) if (listed.has(name)) return true;
     return false;
   };
-  const listsAccount = ({ account }: Principal): boolean => account !== undefined && accounts.has(account);
-  const match = (principal: Principal): PrincipalMatch | undefined => {
+  const listsAccount = ({ account }: PolicyPrincipal): boolean =>
+    account !== undefined && accounts.has(account);
+  const match = (principal: PolicyPrincipal): PrincipalMatch | undefined => {
     if (anyone || lists(principal.names)) return 'caller';
     if (lists(principal.source)) return 'source';
     return listsAccount(principal) ? 'account' : undefined;
@@ -57,7 +61,7 @@ export function compilePrincipals({ not, values }: Principals, effect: 'Allow' |
   if (!not) return match;
   if (effect === 'Allow') return (principal) => (match(principal) === undefined ? 'caller' : undefined);
   // NotPrincipal exempts a caller from a Deny only if it lists the caller, its role and its account.
-  const isExcepted = (principal: Principal): boolean =>
+  const isExcepted = (principal: PolicyPrincipal): boolean =>
     anyone ||
     (lists(principal.names) &&
       (principal.source.length === 0 || lists(principal.source)) &&

@@ -16,14 +16,13 @@ import {
 import { prefixEnd } from '../prefix.ts';
 import { newestSchema } from '../sqlite/migrate.ts';
 import type { PostgresAddress } from './address.ts';
+import { type CommitMark, CommitWatch, type CommitWatchOptions } from './commit-watch.ts';
 import { CommitQueue, type Outcome } from './commits.ts';
 import { openCut, type PostgresCut } from './cut.ts';
 import { Database, type Queryable } from './database.ts';
-
 import { ensureSchema, readSchema } from './migrate.ts';
-import { type Mark, Witness, type WitnessOptions } from './witness.ts';
 
-interface Head extends Mark {
+interface Head extends CommitMark {
   readonly pruned: string;
   readonly schema: number;
 }
@@ -45,7 +44,7 @@ const CHANGES = `
     9223372036854775807)
   WHERE ${ON_PRIMARY} AND $1 BETWEEN h.pruned AND h.position ORDER BY c.position, c.n`;
 
-export interface PostgresOptions extends WitnessOptions {
+export interface PostgresOptions extends CommitWatchOptions {
   readonly keepChanges?: number;
   /** Opens a database that has lost commits, without accepting the loss. Only `database` can then be used. */
   readonly isForRestore?: boolean;
@@ -63,7 +62,7 @@ export async function openPostgresStore(
   try {
     await ensureSchema(database);
     while (whileOlder !== undefined && (await readSchema(database)) < newestSchema()) await whileOlder();
-    store = new PostgresStore(database, await Witness.open(database, address, options), keepChanges);
+    store = new PostgresStore(database, await CommitWatch.open(database, address, options), keepChanges);
     if (!isForRestore || (await readSchema(database)) !== newestSchema()) await store.position();
     return store;
   } catch (error) {
@@ -80,18 +79,18 @@ export class PostgresStore implements Store {
   readonly #schema = newestSchema();
   readonly #keepChanges: number;
   readonly #commits = new CommitQueue((changes) => this.#commitGroup(changes));
-  readonly #witness: Witness;
+  readonly #watch: CommitWatch;
 
-  constructor(database: Database, witness: Witness, keepChanges: number) {
-    this.failed = witness.failed;
-    this.#witness = witness;
+  constructor(database: Database, watch: CommitWatch, keepChanges: number) {
+    this.failed = watch.failed;
+    this.#watch = watch;
     this.database = database;
     this.#keepChanges = keepChanges;
   }
 
   /** Lets hosts of HSMs and volumes tell this database from a copy. */
-  get commits(): Pick<Witness, 'lastLine' | 'lacks'> {
-    return this.#witness;
+  get commits(): Pick<CommitWatch, 'lastLine' | 'lacks'> {
+    return this.#watch;
   }
 
   /** The row may stay in a cache, so the node must notice the loss of its commit. It is therefore read with the head. */
@@ -99,8 +98,8 @@ export class PostgresStore implements Store {
     checkTable(table);
     checkId(id);
     const values = [...this.#expectedHead(), table, id];
-    const found = only(await this.database.query<Mark & (Row | NoRow)>(ROW_WITH_HEAD, values));
-    this.#witness.see({ position: found.position, mark: found.mark });
+    const found = only(await this.database.query<CommitMark & (Row | NoRow)>(ROW_WITH_HEAD, values));
+    this.#watch.see({ position: found.position, mark: found.mark });
     if (found.version === null) return undefined;
     return { table, id, version: found.version, content: found.content, mac: found.mac };
   }
@@ -197,25 +196,25 @@ export class PostgresStore implements Store {
   }
 
   close(): Promise<void> {
-    return this.#commits.between(() => this.database.close().finally(() => this.#witness.close()));
+    return this.#commits.between(() => this.database.close().finally(() => this.#watch.close()));
   }
 
   async #readHead(database: Queryable): Promise<Head> {
     const sql = 'SELECT position, mark, pruned, schema FROM lockholm.checked_head($1, $2, $3)';
-    return this.#witness.see(only(await database.query<Head>(sql, this.#expectedHead())));
+    return this.#watch.see(only(await database.query<Head>(sql, this.#expectedHead())));
   }
 
   /** If the answer is lost, the pool sends the statement again, and the database finds the group by its mark. */
   async #commitGroup(changes: string): Promise<readonly Outcome[]> {
-    const found = await this.database.query<Mark & { outcomes: Outcome[] }>(
+    const found = await this.database.query<CommitMark & { outcomes: Outcome[] }>(
       'SELECT * FROM lockholm.commit_group($1, $2, $3, $4, $5, $6)',
       [...this.#expectedHead(), randomUUID(), changes, this.#keepChanges],
     );
-    return this.#witness.see(only(found)).outcomes;
+    return this.#watch.see(only(found)).outcomes;
   }
 
   #expectedHead(): readonly unknown[] {
-    const { seen } = this.#witness;
+    const { seen } = this.#watch;
     return [this.#schema, seen?.position, seen?.mark];
   }
 }

@@ -52,7 +52,11 @@ export interface OperatorOperation<Name extends string = string, Input = unknown
   readonly approval: Coverage<JsonObject> | 'none';
 }
 
-interface Row<Name extends string, Input extends StructureShape, Output extends StructureShape> {
+interface OperationDefinition<
+  Name extends string,
+  Input extends StructureShape,
+  Output extends StructureShape,
+> {
   readonly name: Name;
   readonly input: Input;
   readonly output: Output;
@@ -73,7 +77,7 @@ export function operatorOperation<
   Input extends StructureShape,
   Output extends StructureShape,
 >(
-  row: Row<Name, Input, Output>,
+  row: OperationDefinition<Name, Input, Output>,
 ): NoInfer<OperatorOperation<Name, ValueOf<Input, string>, ValueOf<Output, string>>> {
   const { name, input, output, readOnly } = row;
   return {

@@ -7,7 +7,7 @@ import type { StoredKey } from '../keys.ts';
 import { isReplica, regionsOf } from '../related-keys.ts';
 import { putReplica, replicaOf } from '../replica.ts';
 import { keyMetadata } from '../responses/key-metadata.ts';
-import type { Subject } from '../rules/condition-values.ts';
+import type { ConditionSource } from '../rules/condition-values.ts';
 import { type FoundKey, findKey, keyTarget, requireFound } from '../rules/find-key.ts';
 import { newKeyPolicy } from '../rules/key-policy.ts';
 import { requireKey } from '../rules/key-rule.ts';
@@ -21,7 +21,7 @@ interface Replication {
   readonly primary: FoundKey;
   readonly region: Region;
   /** The properties of the replica that policies can test. */
-  readonly newKey: Subject['newKey'];
+  readonly newKey: ConditionSource['newKey'];
 }
 
 /**

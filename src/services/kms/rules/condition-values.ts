@@ -54,7 +54,7 @@ export type ConditionMembers<Member extends string = string> = Readonly<
 
 /** A target of authorisation, with the sources of its condition key values. */
 export interface KeyTarget extends Target {
-  readonly subject?: Subject;
+  readonly subject?: ConditionSource;
   /** Overrides the row's `conditions` for this target. */
   readonly members?: ConditionMembers;
 }
@@ -107,7 +107,7 @@ const defaults: ReadonlyMap<string, Json> = new Map<string, Json>([
   ['kms:schedulekeydeletionpendingwindowindays', WINDOW_DAYS.max],
 ]);
 
-export interface Subject {
+export interface ConditionSource {
   readonly key?: KeyRecord | undefined;
   /** The properties of the key that the request would create. */
   readonly newKey?: KeyTraits | undefined;
@@ -123,7 +123,7 @@ export interface Subject {
 export function conditionValues(
   conditions: ConditionMembers = {},
   input: Input,
-  { key, newKey, alias, staysUnderKey, constraints: ofGrant }: Subject,
+  { key, newKey, alias, staysUnderKey, constraints: ofGrant }: ConditionSource,
   call: Pick<Call, 'account' | 'operation' | 'time'>,
   kms: Kms,
 ): NonNullable<Target['conditions']> {

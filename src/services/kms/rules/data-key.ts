@@ -9,7 +9,7 @@ import type { Kms, KmsCall } from '../kms.ts';
 import { encodeNewContext, throwDryRunSucceeded, useCurrentMaterial } from './key-use.ts';
 
 /** Whether the plaintext is returned, and whether it is encrypted to a recipient. */
-interface Delivery {
+interface DataKeyDelivery {
   readonly withPlaintext: boolean;
   readonly recipient?: Uint8Array;
 }
@@ -35,7 +35,7 @@ export async function generateDataKeyUnder(
   input: DataKeyRequest,
   call: KmsCall,
   kms: Kms,
-  delivery: Delivery,
+  delivery: DataKeyDelivery,
 ) {
   requireSymmetric(key);
   const length = dataKeyLength(input);
@@ -60,7 +60,7 @@ export async function generateDataKeyPairUnder(
   { KeyPairSpec: keyPairSpec, EncryptionContext: given, DryRun }: DataKeyPairRequest,
   call: KmsCall,
   kms: Kms,
-  delivery: Delivery,
+  delivery: DataKeyDelivery,
 ) {
   requireSymmetric(key);
   if (key.origin === 'AWS_CLOUDHSM' || key.origin === 'EXTERNAL_KEY_STORE')

@@ -8,7 +8,7 @@ import { arnOf } from '../key.ts';
 import { type KeyForms, type KeyName, parseKeyName, type StoredKey, UNNAMED_KEY } from '../keys.ts';
 import type { Kms, KmsCall } from '../kms.ts';
 import { managedKey } from '../managed-key.ts';
-import type { KeyTarget, Subject } from './condition-values.ts';
+import type { ConditionSource, KeyTarget } from './condition-values.ts';
 import { managedServiceOf } from './managed-services.ts';
 
 export interface FoundKey {
@@ -94,7 +94,7 @@ export const keyTarget = (
   { name, key }: FoundKey,
   action: string,
   call: Pick<KmsCall, 'account'>,
-): KeyTarget & { readonly subject: Subject } => ({
+): KeyTarget & { readonly subject: ConditionSource } => ({
   action,
   resource: key === undefined ? name.arn : arnOf(key.value),
   account: name.accountRegion.account,

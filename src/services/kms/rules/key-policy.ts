@@ -5,7 +5,7 @@ import { type AccountId, rootArn } from '../../../core/ids.ts';
 import { type PolicyDocument, PolicyError, parsePolicy } from '../../../platform/auth/policy/document.ts';
 import { limitExceeded, malformedPolicy, noPolicyDocument, validationError } from '../errors.ts';
 import type { Kms, KmsCall } from '../kms.ts';
-import { conditionValues, type Subject } from './condition-values.ts';
+import { type ConditionSource, conditionValues } from './condition-values.ts';
 import type { ManagedService } from './managed-services.ts';
 
 /** Bytes: the service quota "Key policy document size". */
@@ -79,7 +79,7 @@ interface PolicyRequest {
 }
 
 /** The key that gets a policy: `key` if it exists, otherwise `newKey`. */
-type PolicySubject = Pick<Subject, 'key' | 'newKey'> & { readonly arn: string };
+type PolicySubject = Pick<ConditionSource, 'key' | 'newKey'> & { readonly arn: string };
 
 /**
  * Validates the policy in a request and returns its stored form, or the default policy if there is none. Stored

@@ -4,7 +4,7 @@ import { crc32 } from 'node:zlib';
 import { createCRC32, createCRC64, type IHasher } from 'hash-wasm';
 import type { Checksum } from '../envelope/manifest.ts';
 
-export interface Digest {
+export interface BodyDigest {
   update(piece: Buffer): void;
   /** Returns the digest. It can be called only once. */
   digest(): Buffer;
@@ -39,7 +39,7 @@ const hashers = {
   crc64nvme: await createCRC64(crcs.crc64nvme.polynomial.toString(16)),
 };
 
-const makers: Readonly<Record<Algorithm, () => Digest>> = {
+const makers: Readonly<Record<Algorithm, () => BodyDigest>> = {
   crc32: () => new Crc32(),
   crc32c: () => new HasherDigest(hashers.crc32c),
   crc64nvme: () => new HasherDigest(hashers.crc64nvme),
@@ -48,7 +48,7 @@ const makers: Readonly<Record<Algorithm, () => Digest>> = {
 };
 
 /** Starts an incremental checksum. CRCs are returned big-endian. */
-export const newDigest = (algorithm: Algorithm): Digest => makers[algorithm]();
+export const newDigest = (algorithm: Algorithm): BodyDigest => makers[algorithm]();
 
 /** The size of each checksum in bytes. */
 export const sizes: Readonly<Record<Algorithm, number>> = {
@@ -97,7 +97,7 @@ export function createBodyDigester(wanted: WantedDigests): BodyDigester {
   };
 }
 
-class Crc32 implements Digest {
+class Crc32 implements BodyDigest {
   #value = 0;
   update(piece: Buffer): void {
     this.#value = crc32(piece, this.#value);
@@ -109,7 +109,7 @@ class Crc32 implements Digest {
   }
 }
 
-class HasherDigest implements Digest {
+class HasherDigest implements BodyDigest {
   readonly #hasher: IHasher;
   #state: Uint8Array;
 

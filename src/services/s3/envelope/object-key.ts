@@ -13,7 +13,7 @@ const MANIFEST = 'lockholm/object-manifest/1';
 
 /** Labels for metadata that is sealed outside a manifest: the head of one part, and the checksums of all parts. */
 const subjects = { part: 'lockholm/object-part/1', sums: 'lockholm/object-sums/1' } as const;
-export type Subject = keyof typeof subjects;
+export type EnvelopeSubject = keyof typeof subjects;
 
 export interface StreamKey {
   readonly key: Buffer;
@@ -94,14 +94,14 @@ export class ObjectKey {
   }
 
   /** Encrypts metadata. The nonce is fixed, so it MUST be called at most once per generation and subject. */
-  sealFacts(subject: Subject, binding: ObjectBinding, facts: Uint8Array): Buffer {
+  sealFacts(subject: EnvelopeSubject, binding: ObjectBinding, facts: Uint8Array): Buffer {
     const key = derive(this.#bytes, subjects[subject], binding.generation);
     const sealed = seal(key, encodeObjectBinding(binding), facts);
     key.fill(0);
     return sealed;
   }
 
-  openFacts(subject: Subject, binding: ObjectBinding, sealed: Uint8Array): Buffer | undefined {
+  openFacts(subject: EnvelopeSubject, binding: ObjectBinding, sealed: Uint8Array): Buffer | undefined {
     const key = derive(this.#bytes, subjects[subject], binding.generation);
     const facts = open(key, FIXED_NONCE, encodeObjectBinding(binding), sealed);
     key.fill(0);

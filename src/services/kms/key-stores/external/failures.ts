@@ -2,7 +2,7 @@
 import { ServiceError } from '../../../../core/errors.ts';
 import type { ConnectionErrorCodeType } from '../../../../core/shapes/kms.ts';
 
-interface Row {
+interface FailureRow {
   /** The proxy's own message is never shown, because it is not trusted. */
   readonly message: string;
   /** The error of CreateCustomKeyStore and UpdateCustomKeyStore. Default: XksProxyInvalidResponseException. */
@@ -90,7 +90,7 @@ const rows = {
     message: 'The ciphertext or the encryption context is corrupted, missing, or otherwise invalid.',
     isRefusal: true,
   },
-} as const satisfies Readonly<Record<string, Row>>;
+} as const satisfies Readonly<Record<string, FailureRow>>;
 
 export type FailureKind = keyof typeof rows;
 export const failureKinds = Object.keys(rows) as readonly FailureKind[];
@@ -114,7 +114,7 @@ export const failuresByErrorName: ReadonlyMap<unknown, FailureKind> = new Map([
 export class ProxyFailure extends Error {
   override readonly name = 'ProxyFailure';
   readonly kind: FailureKind;
-  readonly #row: Row;
+  readonly #row: FailureRow;
 
   constructor(kind: FailureKind, detail: string = kind) {
     super(detail);

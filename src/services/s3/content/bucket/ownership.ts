@@ -10,7 +10,7 @@ import { defineTable, joinChanges } from '../../../../platform/database/table.ts
 import type { ContentBucket } from './content-bucket.ts';
 import { DISPUTED, encodeMarker, MARKER_KEY, type Marker, notEmpty, readMarker } from './marker.ts';
 
-export interface Claim extends Marker {
+export interface PrefixClaim extends Marker {
   readonly url: string;
   readonly endpoint: string;
   /** The lease that the marker has until `lease` is written to it. Null if there was no marker yet. */
@@ -20,7 +20,7 @@ export interface Claim extends Marker {
 }
 
 /** One row, if the content is in a bucket. Backups leave it out, so a restored server has no claim to the prefix. */
-export const claimTable = defineTable<Claim>({
+export const claimTable = defineTable<PrefixClaim>({
   name: 'content-claim',
   sinceSchema: 9,
   secret: 'none',
@@ -46,7 +46,7 @@ export const contentProviderTable = defineTable<{ readonly since: number }>({
 const CLAIM = 'claim';
 
 /** Bypasses the cache, because the leader renews the lease without waiting for other nodes. */
-export const getClaim = async (rows: Rows): Promise<Stored<Claim> | undefined> =>
+export const getClaim = async (rows: Rows): Promise<Stored<PrefixClaim> | undefined> =>
   (await rows.getTogether([[claimTable, CLAIM]]))[0];
 
 export class Ownership {
@@ -91,7 +91,7 @@ export class Ownership {
   }
 
   /** Whether a claim is for the prefix that the settings name. */
-  isHere({ url, endpoint }: Claim): boolean {
+  isHere({ url, endpoint }: PrefixClaim): boolean {
     return url === this.#bucket.settings.url && endpoint === this.#bucket.settings.endpoint;
   }
 
@@ -157,13 +157,17 @@ export class Ownership {
   }
 
   /** The row comes first, so that the server recognises the marker after a crash at any point. */
-  async #renew(claim: Stored<Claim>, previous: string, more: Pick<Claim, 'site'> = {}): Promise<void> {
+  async #renew(
+    claim: Stored<PrefixClaim>,
+    previous: string,
+    more: Pick<PrefixClaim, 'site'> = {},
+  ): Promise<void> {
     const value = { ...claim.value, ...more, previous, lease: randomUUID() };
     await this.#rows.commit(claimTable.update(claim, value));
     await this.#bucket.client.put(MARKER_KEY, encodeMarker(value));
   }
 
-  async #claim(): Promise<Stored<Claim>> {
+  async #claim(): Promise<Stored<PrefixClaim>> {
     const claim = await getClaim(this.#rows);
     if (claim === undefined) throw new Error('the claim to the bucket is missing');
     return claim;

@@ -1,5 +1,5 @@
 /**
- * Derives from the journal who was issued credentials, and who received plaintext. A row has the first and the last
+ * Derives deliveries from the journal: who was issued credentials, and who received plaintext. A row has the first and the last
  * time for one pair, so it outlives the journal's retention, and applying an entry twice changes nothing.
  */
 import type { JsonObject } from '../../../core/json.ts';
@@ -9,7 +9,7 @@ import { type Body, type EntryFacts, parseBody } from '../entry.ts';
 import { type Inventory, nextSerial } from './inventory.ts';
 import type { ViewRowChange, ViewRows } from './view-rows.ts';
 
-export type Receipt = {
+export type Delivery = {
   /** `ACCOUNT/ID` with the unique id of a user or role, `ACCOUNT/ACCOUNT` for a root, `issuer HOST`, or as below. */
   readonly holder: string;
   /** For credentials, whose they are, in the form of `holder`. For plaintext: `direct`, `service` if one asked, or `volume`. */
@@ -100,12 +100,13 @@ interface IssuedElements {
   readonly accessKey?: { readonly accessKeyId: string; readonly userId?: string };
 }
 
-type Topics = Map<string, Map<string, Receipt>>;
+type Topics = Map<string, Map<string, Delivery>>;
+/** The stored ids have an earlier name for deliveries. */
 const rowPrefix = (topic: string): string => `receipt/${topic}/`;
 
-const GAP: Receipt = { holder: UNKNOWN_HOLDER, of: '', first: 0, last: Infinity };
+const GAP: Delivery = { holder: UNKNOWN_HOLDER, of: '', first: 0, last: Infinity };
 
-export class ReceiptsView {
+export class DeliveriesView {
   #recent: Topics = new Map();
   #flushing: Topics = new Map();
   readonly #node: string;
@@ -137,7 +138,7 @@ export class ReceiptsView {
     const lastRead = kind === 'credentials' || NEW_DATA_KEYS.has(facts.name) ? 0 : time;
     const lastPresigned =
       (body ?? facts).additionalEventData?.AuthenticationMethod === 'QueryString' ? lastRead : 0;
-    const receipt = {
+    const delivery = {
       holder: holderOf(identity),
       of: 'direct',
       first: time,
@@ -145,13 +146,13 @@ export class ReceiptsView {
       lastRead,
       lastPresigned,
     };
-    if (kind === 'credentials') this.#recordIssued(receipt, parseBody(entry), facts);
-    else if (kind === 'proxy') this.#recordProxyCredential(facts.resources.find(isProxy), receipt);
-    else if (kind === 'pool') this.#recordPool(receipt, (body ?? facts).additionalEventData);
+    if (kind === 'credentials') this.#recordIssued(delivery, parseBody(entry), facts);
+    else if (kind === 'proxy') this.#recordProxyCredential(facts.resources.find(isProxy), delivery);
+    else if (kind === 'pool') this.#recordPool(delivery, (body ?? facts).additionalEventData);
     // The source of a copy is its last resource, and the source of a ReEncrypt its first key.
-    else if (kind === 'bucket') this.#record(facts.resources.at(-1)?.split('/', 1)[0], receipt);
-    else if (identity?.invokedBy === undefined) this.#record(facts.uses[0]?.keyArn, receipt);
-    else if (facts.name === 'Decrypt') this.#record(facts.uses[0]?.keyArn, { ...receipt, of: 'service' });
+    else if (kind === 'bucket') this.#record(facts.resources.at(-1)?.split('/', 1)[0], delivery);
+    else if (identity?.invokedBy === undefined) this.#record(facts.uses[0]?.keyArn, delivery);
+    else if (facts.name === 'Decrypt') this.#record(facts.uses[0]?.keyArn, { ...delivery, of: 'service' });
   }
 
   /** Records that entries from before `time` can no longer be read. */
@@ -159,18 +160,18 @@ export class ReceiptsView {
     this.#record(ISSUED, { holder: UNKNOWN_HOLDER, of: '', first: 0, last: time });
   }
 
-  /** Returns the receipts of all nodes. A pair can occur more than once. A forged, older or missing row is a gap. */
-  async get(rows: ViewRows, topic: string): Promise<readonly Receipt[]> {
-    // Read memory before the rows, so that receipts that are written in the meantime are in one of the two.
+  /** Returns the deliveries of all nodes. A pair can occur more than once. A forged, older or missing row is a gap. */
+  async get(rows: ViewRows, topic: string): Promise<readonly Delivery[]> {
+    // Read memory before the rows, so that deliveries that are written in the meantime are in one of the two.
     const found = [this.#recent, this.#flushing].flatMap((topics) => [
       ...(topics.get(topic)?.values() ?? []),
     ]);
     const expected = await this.#inventory.expect(rows, topic);
     const stamps = new Map<string, JsonObject>();
     for await (const { id, value } of rows.scan(rowPrefix(topic))) {
-      const { serial: _serial, run: _run, ...receipt } = value ?? {};
+      const { serial: _serial, run: _run, ...delivery } = value ?? {};
       stamps.set(id, value ?? { serial: Infinity, run: this.#inventory.run });
-      found.push({ ...GAP, ...receipt });
+      found.push({ ...GAP, ...delivery });
     }
     if (await expected.areAll(stamps)) return found;
     rows.onUnauthentic(rowPrefix(topic));
@@ -193,13 +194,13 @@ export class ReceiptsView {
     this.#flushing = this.#recent;
     this.#recent = new Map();
     const changes: ViewRowChange[] = [];
-    for (const [topic, receipts] of this.#flushing) {
+    for (const [topic, deliveries] of this.#flushing) {
       const expected = await this.#inventory.expect(rows, topic);
       const serials = new Map<string, number>();
-      for (const [pair, receipt] of receipts) {
+      for (const [pair, delivery] of deliveries) {
         const id = `${rowPrefix(topic)}${pair}/${this.#node}`;
         const { value } = (await rows.get(id)) ?? { value: { serial: -1 } };
-        // Such a row stays a gap until it is rebuilt. One that a rebuild has yet to list can only add to the receipt.
+        // Such a row stays a gap until it is rebuilt. One that a rebuild has yet to list can only add to the delivery.
         const isListed = expected.serialOf(id) !== undefined;
         if (
           value === undefined ||
@@ -208,10 +209,10 @@ export class ReceiptsView {
           rows.onUnauthentic(id);
           continue;
         }
-        widen(receipt, { ...receipt, ...value });
+        widen(delivery, { ...delivery, ...value });
         const serial = nextSerial(value.serial);
         serials.set(id, serial);
-        changes.push([id, { ...receipt, serial, run: this.#inventory.run }]);
+        changes.push([id, { ...delivery, serial, run: this.#inventory.run }]);
       }
       this.#inventory.add(topic, serials);
     }
@@ -221,8 +222,8 @@ export class ReceiptsView {
     this.#flushing = new Map();
   }
   abortFlush(): void {
-    for (const [topic, receipts] of this.#flushing)
-      for (const each of receipts.values()) this.#record(topic, each);
+    for (const [topic, deliveries] of this.#flushing)
+      for (const each of deliveries.values()) this.#record(topic, each);
     this.#flushing = new Map();
   }
 
@@ -233,9 +234,9 @@ export class ReceiptsView {
   }
 
   /** An erased body does not name its proxy, and so counts as a gap. */
-  #recordProxyCredential(proxy: string | undefined, receipt: Receipt): void {
-    if (proxy === undefined) this.recordGap(receipt.last);
-    else this.#record(proxy, receipt);
+  #recordProxyCredential(proxy: string | undefined, delivery: Delivery): void {
+    if (proxy === undefined) this.recordGap(delivery.last);
+    else this.#record(proxy, delivery);
   }
 
   #recordWrite(entry: JournalEntry, facts: EntryFacts): void {
@@ -265,48 +266,48 @@ export class ReceiptsView {
   }
 
   /** An erased body does not name its pool, and so counts as a gap. */
-  #recordPool(receipt: Receipt, data: EntryFacts['additionalEventData'] | undefined): void {
+  #recordPool(delivery: Delivery, data: EntryFacts['additionalEventData'] | undefined): void {
     const { sourcePool, sourceKey, targetPool, targetKey } = data ?? {};
     if (typeof sourcePool !== 'string') {
-      if (receipt.holder === UNKNOWN_HOLDER) this.recordGap(receipt.last);
+      if (delivery.holder === UNKNOWN_HOLDER) this.recordGap(delivery.last);
       return;
     }
-    this.#record(poolTopic(sourcePool), receipt);
-    if (typeof sourceKey === 'string') this.#record(sourceKey, { ...receipt, of: 'volume' });
+    this.#record(poolTopic(sourcePool), delivery);
+    if (typeof sourceKey === 'string') this.#record(sourceKey, { ...delivery, of: 'volume' });
     if (typeof targetPool === 'string')
       for (const from of [poolTopic(sourcePool), sourceKey])
-        this.#recordCopy(from, poolTopic(targetPool), receipt.last, String(targetKey));
+        this.#recordCopy(from, poolTopic(targetPool), delivery.last, String(targetKey));
   }
 
-  #recordIssued(receipt: Receipt, body: Body | undefined, facts: EntryFacts): void {
+  #recordIssued(delivery: Delivery, body: Body | undefined, facts: EntryFacts): void {
     // A session token is the caller's own, and outlives the access key that obtained it.
-    const own = facts.name === 'GetSessionToken' && { of: receipt.holder };
+    const own = facts.name === 'GetSessionToken' && { of: delivery.holder };
     const sessionKeyCreated = body?.additionalEventData?.sessionKeyCreated;
     const signed = typeof sessionKeyCreated === 'number' && { sessionKeyCreated };
-    const issued = { ...receipt, ...issuedBy(body, facts), ...own, ...signed };
+    const issued = { ...delivery, ...issuedBy(body, facts), ...own, ...signed };
     this.#record(ISSUED, issued);
     if (body?.additionalEventData?.openTrust === true)
       this.#record(ISSUED, { ...issued, holder: ANONYMOUS_HOLDER });
   }
 
-  #record(topic: string | undefined, receipt: Receipt): void {
+  #record(topic: string | undefined, delivery: Delivery): void {
     if (topic === undefined) return;
-    const pair = `${receipt.holder}/${receipt.accessKeyId ?? receipt.of}`;
-    widen(this.#recent.getOrInsertComputed(topic, () => new Map()).getOrInsert(pair, receipt), receipt);
+    const pair = `${delivery.holder}/${delivery.accessKeyId ?? delivery.of}`;
+    widen(this.#recent.getOrInsertComputed(topic, () => new Map()).getOrInsert(pair, delivery), delivery);
   }
 }
 
 /** Returns the ARN in a material's name, `kms <key ARN> <material id>`. */
 const keyOf = (material: unknown): string | undefined => /^kms (\S+)/.exec(String(material))?.[1];
 
-function widen(receipt: Receipt, other: Receipt): void {
+function widen(delivery: Delivery, other: Delivery): void {
   const { first, last, lastRead = 0, lastPresigned = 0, sessionKeyCreated } = other;
   if (sessionKeyCreated !== undefined)
-    receipt.sessionKeyCreated = Math.max(receipt.sessionKeyCreated ?? 0, sessionKeyCreated);
-  receipt.first = Math.min(receipt.first, first);
-  receipt.last = Math.max(receipt.last, last);
-  receipt.lastRead = Math.max(receipt.lastRead ?? 0, lastRead);
-  receipt.lastPresigned = Math.max(receipt.lastPresigned ?? 0, lastPresigned);
+    delivery.sessionKeyCreated = Math.max(delivery.sessionKeyCreated ?? 0, sessionKeyCreated);
+  delivery.first = Math.min(delivery.first, first);
+  delivery.last = Math.max(delivery.last, last);
+  delivery.lastRead = Math.max(delivery.lastRead ?? 0, lastRead);
+  delivery.lastPresigned = Math.max(delivery.lastPresigned ?? 0, lastPresigned);
 }
 
 /** All sessions of a role are one holder, so that callers cannot add rows by choosing session names. */
@@ -323,7 +324,7 @@ function holderOf(identity: Identity | undefined): string {
 export const MAX_SESSION_MS = 36 * 3_600_000;
 
 /** Credentials whose user or role the event does not name count as the whole account's. */
-function issuedBy(body: Body | undefined, { name, account, time }: EntryFacts): Partial<Receipt> {
+function issuedBy(body: Body | undefined, { name, account, time }: EntryFacts): Partial<Delivery> {
   const { credentials, assumedRoleUser: role, accessKey } = (body?.responseElements ?? {}) as IssuedElements;
   if (name === 'CreateAccessKey')
     return {

@@ -2,12 +2,12 @@
 
 import type { Row } from '../../platform/database/contract.ts';
 import type { RowAuthenticator } from '../../platform/database/rows-contract.ts';
-import { restoreMarkPath } from '../../platform/files/data-files.ts';
+import { pendingRestorePath } from '../../platform/files/data-files.ts';
 import { readFileIfExists } from '../../platform/files/durable-file.ts';
 import type { ClusterImage } from '../../services/cloudhsm/index.ts';
 import { BackupError } from '../errors.ts';
 
-export interface RestoreMark {
+export interface PendingRestore {
   readonly format: 2;
   /** Unique for this restore. */
   readonly id: string;
@@ -29,19 +29,25 @@ export interface RestoreMark {
   readonly proofs: readonly (Omit<Row, 'content' | 'mac'> & Readonly<Record<'content' | 'mac', string>>)[];
 }
 
-export const markProof = (row: Row): RestoreMark['proofs'][number] => ({
+export const restoreProof = (row: Row): PendingRestore['proofs'][number] => ({
   ...row,
   content: Buffer.from(row.content).toString('hex'),
   mac: Buffer.from(row.mac).toString('hex'),
 });
 
 /** Returns undefined unless this is the first start after a restore. Rejects with BackupError `damaged`. */
-export async function readRestoreMark(data: string): Promise<RestoreMark | undefined> {
-  const path = restoreMarkPath(data);
+export async function readPendingRestore(data: string): Promise<PendingRestore | undefined> {
+  const path = pendingRestorePath(data);
   const content = await readFileIfExists(path);
   if (content === undefined) return undefined;
-  const mark = await Promise.try(() => JSON.parse(content) as RestoreMark).catch(() => undefined);
-  if (mark?.format === 2 && (mark.proofs?.length > 0 || mark.store === 'in-place')) return mark;
+  const pendingRestore = await Promise.try(() => JSON.parse(content) as PendingRestore).catch(
+    () => undefined,
+  );
+  if (
+    pendingRestore?.format === 2 &&
+    (pendingRestore.proofs?.length > 0 || pendingRestore.store === 'in-place')
+  )
+    return pendingRestore;
   throw new BackupError(
     'damaged',
     `${path} is damaged or from another version: restore the backup again, into a new folder`,
@@ -50,7 +56,7 @@ export async function readRestoreMark(data: string): Promise<RestoreMark | undef
 
 /** Checks the MACs of what was restored. The domain state must be loaded. Rejects with BackupError `damaged`. */
 export async function verifyRestored(
-  { proofs, path }: RestoreMark,
+  { proofs, path }: PendingRestore,
   authenticator: RowAuthenticator,
 ): Promise<void> {
   const rows = proofs.map((row) => ({

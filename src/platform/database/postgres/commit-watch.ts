@@ -8,7 +8,7 @@ import type { PostgresAddress } from './address.ts';
 import { Database } from './database.ts';
 
 /** Identifies a group of commits. */
-export interface Mark {
+export interface CommitMark {
   readonly position: string;
   readonly mark: string;
 }
@@ -19,7 +19,7 @@ interface History {
   readonly accepted: number;
 }
 
-export interface WitnessOptions {
+export interface CommitWatchOptions {
   /** The file in which the last commit outlasts the process. */
   readonly file?: string;
   /** The mark of a lost commit that the operator accepts. That is refused if the custodians' table has a row. */
@@ -43,12 +43,12 @@ const RECORD = `UPDATE lockholm.head SET lost = lost || $3::uuid
 const LACKS = `SELECT NOT EXISTS (SELECT FROM lockholm.commit_mark WHERE mark = $2) AS lacks
   FROM lockholm.head WHERE lockholm.require_primary() AND $1 >= pruned`;
 
-export class Witness {
+export class CommitWatch {
   /** Resolves like `Database.failed`, but only after a loss was recorded. */
   readonly failed: Promise<StoreError>;
   readonly #database: Database;
   readonly #history: History;
-  #seen: Mark | undefined;
+  #seen: CommitMark | undefined;
   #file: number | undefined;
   #recording: Promise<void> | undefined;
 
@@ -69,7 +69,7 @@ export class Witness {
   }
 
   /** Rejects with StoreError, or if the file cannot be opened. */
-  static async open(database: Database, address: PostgresAddress, { file, acceptLoss }: WitnessOptions) {
+  static async open(database: Database, address: PostgresAddress, { file, acceptLoss }: CommitWatchOptions) {
     if (acceptLoss) {
       await database.query(ACCEPT, [acceptLoss.mark, acceptLoss.custodians]);
       if ((await database.query(STILL_LOST, [acceptLoss.mark])).length > 0)
@@ -78,11 +78,11 @@ export class Witness {
     const [history = { id: '', accepted: 0 }] = await database.query<History>(
       'SELECT id, accepted FROM lockholm.head WHERE lockholm.require_primary()',
     );
-    return new Witness(database, address, history, file);
+    return new CommitWatch(database, address, history, file);
   }
 
   /** The last commit that this node has seen. The database must never lose it. */
-  get seen(): Mark | undefined {
+  get seen(): CommitMark | undefined {
     return this.#seen;
   }
 
@@ -100,7 +100,7 @@ export class Witness {
     return (await this.#database.query<{ lacks: boolean }>(LACKS, [seen.position, seen.mark]))[0]?.lacks;
   }
 
-  see<T extends Mark>(found: T): T {
+  see<T extends CommitMark>(found: T): T {
     if (this.#seen !== undefined && BigInt(found.position) <= BigInt(this.#seen.position)) return found;
     this.#seen = found;
     this.#save();
@@ -119,7 +119,7 @@ export class Witness {
   }
 
   /** Ignores a line that is damaged, belongs to another database, or is older than the last accepted loss. */
-  #parse(line: string): Mark | undefined {
+  #parse(line: string): CommitMark | undefined {
     const [, id, accepted, position = '', mark = ''] = LINE.exec(line) ?? [];
     const applies = id === this.#history.id && Number(accepted) >= this.#history.accepted;
     return applies ? { position: String(BigInt(position)), mark } : undefined;
