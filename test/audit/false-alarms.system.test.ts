@@ -20,8 +20,8 @@ import { defineTable, untypedTable } from '../../src/platform/database/table.ts'
 import { withCommit } from '../../src/platform/database/with-commit.ts';
 import { journalPath, storePath } from '../../src/platform/files/data-files.ts';
 import { startSite } from '../backup/site.ts';
+import { engines, folder, setUp } from '../log/tree-site.ts';
 import { ACCOUNT, REGION, startNode } from '../operator/node.ts';
-import { engines, folder, setUp } from '../operator/tree-site.ts';
 import { anyCaller } from '../support/any-service.ts';
 import { createRootKey } from '../support/nodes.ts';
 import { startProcess, type TestServer } from '../support/server.ts';

@@ -14,8 +14,8 @@ import { Leadership } from '../../src/platform/database/leader.ts';
 import { settingTable } from '../../src/platform/database/table.ts';
 import { treeHeadsPath } from '../../src/platform/files/data-files.ts';
 import { recordedSince } from '../../src/seal/domain-keys/recorded-state.ts';
+import { ACCOUNT, eventually, journalled, startNode } from '../operator/node.ts';
 import { testRules } from '../support/custodians.ts';
-import { ACCOUNT, eventually, journalled, startNode } from './node.ts';
 import { engines, folder, setUp } from './tree-site.ts';
 
 const OTHER = '444455556666';

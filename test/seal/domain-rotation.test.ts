@@ -14,8 +14,6 @@ import { tokenOf, tokenTables } from '../../src/seal/domain-keys/token-rows.ts';
 import { type KeyRecord, keyTable } from '../../src/services/kms/key.ts';
 import { materialTable } from '../../src/services/kms/materials.ts';
 import { rotateMaterial } from '../../src/services/kms/rules/rotation.ts';
-import { startEngines, type TestEngines } from '../support/engines.ts';
-import { overwriteRow } from '../support/rows.ts';
 import {
   ACCOUNT,
   createKey,
@@ -25,7 +23,9 @@ import {
   startNode,
   type TestNode,
   temporaryFolder,
-} from './node.ts';
+} from '../operator/node.ts';
+import { startEngines, type TestEngines } from '../support/engines.ts';
+import { overwriteRow } from '../support/rows.ts';
 
 async function tokensByDomainKey(node: TestNode): Promise<Record<number, number>> {
   const counts: Record<number, number> = {};

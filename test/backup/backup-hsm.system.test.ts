@@ -18,10 +18,10 @@ import {
 import { callOperator } from '../../src/cli/operator-client.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
 import { kmsClient } from '../clients/environment.ts';
+import { temporaryFolder } from '../operator/node.ts';
 import { ADMIN, cloudHsmClient, HsmUser, waitFor } from '../support/cloudhsm.ts';
 import { lockholm } from '../support/command-line.ts';
 import { startServer, type TestServer } from '../support/server.ts';
-import { temporaryFolder } from './node.ts';
 
 const PASSWORD = 'kmsuser-password';
 

@@ -5,9 +5,9 @@ import { rename, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { callOperator } from '../../src/cli/operator-client.ts';
+import { temporaryFolder } from '../operator/node.ts';
 import { lockholm } from '../support/command-line.ts';
 import { startServer, type TestServer } from '../support/server.ts';
-import { temporaryFolder } from './node.ts';
 
 let folder: Awaited<ReturnType<typeof temporaryFolder>>;
 let server: TestServer;

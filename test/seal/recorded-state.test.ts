@@ -4,8 +4,8 @@ import { after, before, test } from 'node:test';
 import { RowError } from '../../src/platform/database/rows-contract.ts';
 import { encodeServerEvent } from '../../src/platform/service/server-event.ts';
 import { RecordedStates, recordedSince } from '../../src/seal/domain-keys/recorded-state.ts';
+import { type LoneNode, startLoneNode, type TestNode } from '../operator/node.ts';
 import { overwriteRow } from '../support/rows.ts';
-import { type LoneNode, startLoneNode, type TestNode } from './node.ts';
 
 let here: LoneNode;
 let node: TestNode;

@@ -13,9 +13,9 @@ import { lockholmEvent } from '../../src/platform/audit/lockholm-event.ts';
 import { TREE_ROW, treeTable } from '../../src/platform/audit/tree-rows.ts';
 import type { Table } from '../../src/platform/database/table.ts';
 import { journalPath } from '../../src/platform/files/data-files.ts';
+import { ACCOUNT, type NodeOptions, REGION, startNode, temporaryFolder } from '../operator/node.ts';
 import { inThisProcess } from '../support/command-line.ts';
 import { startEngines } from '../support/engines.ts';
-import { ACCOUNT, type NodeOptions, REGION, startNode, temporaryFolder } from './node.ts';
 
 export const [folder, engines] = await Promise.all([temporaryFolder(), startEngines({ domain: false })]);
 // One pair of engines has one domain state, so every test begins with a copy of this folder.

@@ -13,10 +13,10 @@ import {
   EncryptCommand,
   KMSClient,
 } from '@aws-sdk/client-kms';
+import { temporaryFolder } from '../operator/node.ts';
 import { lockholm } from '../support/command-line.ts';
 import { lockholmMain } from '../support/environment.ts';
 import { startServer, type TestServer } from '../support/server.ts';
-import { temporaryFolder } from './node.ts';
 
 let folder: Awaited<ReturnType<typeof temporaryFolder>>;
 let server: TestServer;

@@ -10,8 +10,6 @@ import { StoreError } from '../../src/platform/database/contract.ts';
 import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
 import { encodeServerEvent } from '../../src/platform/service/server-event.ts';
 import { encodeState, readState } from '../../src/seal/domain-keys/state-row.ts';
-import { startEngines, type TestEngines } from '../support/engines.ts';
-import { overwriteRow } from '../support/rows.ts';
 import {
   ACCOUNT,
   createKey,
@@ -21,7 +19,9 @@ import {
   startNode,
   type TestNode,
   temporaryFolder,
-} from './node.ts';
+} from '../operator/node.ts';
+import { startEngines, type TestEngines } from '../support/engines.ts';
+import { overwriteRow } from '../support/rows.ts';
 
 async function stateEvents(node: TestNode) {
   const found: { epoch: number; reason: string }[] = [];

@@ -10,9 +10,9 @@ import { describeLog } from '../../src/custody/report/checkpoint.ts';
 import { describeCheckpoint } from '../../src/log/operations/tree.ts';
 import type { TreeParts } from '../../src/log/tree/parts.ts';
 import { Leadership } from '../../src/platform/database/leader.ts';
+import { eventually } from '../operator/node.ts';
 import { testRules } from '../support/custodians.ts';
 import { startCarelessWitness } from '../support/witness.ts';
-import { eventually } from './node.ts';
 import { engines, folder, setUp } from './tree-site.ts';
 
 test('a hostile witness gets a clear error, and never stops the checkpoint', async (t) => {

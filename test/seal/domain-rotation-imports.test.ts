@@ -4,8 +4,8 @@ import { test } from 'node:test';
 import { domainKeyOf } from '../../src/engine/protocol/token-header.ts';
 import { rotationStatus, scheduleRotation } from '../../src/seal/domain-keys/rotation.ts';
 import { importKeyTable } from '../../src/services/kms/import-keys.ts';
+import { call, eventually, startLoneNode } from '../operator/node.ts';
 import { oaep } from '../support/wrapping.ts';
-import { call, eventually, startLoneNode } from './node.ts';
 
 test('an import key outlives the rotation of the domain key', async () => {
   const { node, stop } = await startLoneNode();
