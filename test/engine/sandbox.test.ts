@@ -23,6 +23,7 @@ test('the flags allow nothing but reading the source of an engine', () => {
     flags.slice(2),
     [
       join(source, 'src', 'core'),
+      join(source, 'src', 'wire'),
       join(source, 'src', 'engine'),
       join(source, 'package.json'),
       ...['curves', 'hashes', 'post-quantum', 'ciphers'].map((name) =>
