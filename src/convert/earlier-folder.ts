@@ -13,14 +13,21 @@ import { openReadOnly } from '../platform/database/sqlite/inspect.ts';
 import { isEarlierSchema, schemaOf } from '../platform/database/sqlite/migrate.ts';
 import { Reads } from '../platform/database/sqlite/reads.ts';
 import { journalPath, objectsPath, storePath } from '../platform/files/data-files.ts';
-import { hasEarlierRows } from './earlier-rows.ts';
+import { findEarlierRow } from './earlier-rows.ts';
 
 /**
- * Rejects with EarlierFormError if a data folder has a part in an earlier form. A part that is
+ * Rejects with EarlierFormError if a data folder has a file or a row in an earlier form. A part that is
  * missing or unreadable passes, because the code that opens it explains the failure, and repeats the check.
  */
 export async function refuseEarlierFolder(data: string, what = `the data folder ${data}`): Promise<void> {
-  for (const check of [hasEarlierStore, hasEarlierJournal, hasRemovedObjects])
+  await refuseEarlierFiles(data, what);
+  const row = await findEarlierRowIn(data).catch(() => undefined);
+  if (row !== undefined) throw new EarlierFormError(what, row);
+}
+
+/** Like `refuseEarlierFolder`, without the rows. It is for commands that only read the log, which a forged row must not stop. */
+export async function refuseEarlierFiles(data: string, what = `the data folder ${data}`): Promise<void> {
+  for (const check of [hasEarlierSchema, hasEarlierJournal, hasRemovedObjects])
     if (await check(data).catch(() => false)) throw new EarlierFormError(what);
 }
 
@@ -29,11 +36,15 @@ export function refuseEarlierBackup(folder: string): void {
   if (existsSync(join(folder, 'manifest.json'))) throw new EarlierFormError(`the backup ${folder}`);
 }
 
-async function hasEarlierStore(data: string): Promise<boolean> {
+async function hasEarlierSchema(data: string): Promise<boolean> {
   using db = openReadOnly(storePath(data), true);
-  if (isEarlierSchema(schemaOf(db))) return true;
+  return isEarlierSchema(schemaOf(db));
+}
+
+async function findEarlierRowIn(data: string): Promise<string | undefined> {
+  using db = openReadOnly(storePath(data), true);
   const reads = new Reads(db);
-  return await hasEarlierRows({
+  return await findEarlierRow({
     get: async (table, id) => reads.get(table, id),
     scan: async (table, prefix, options) => reads.scan(table, prefix, options),
   });

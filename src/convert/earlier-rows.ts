@@ -5,11 +5,13 @@
  * upgraded. So the number does not show whether such rows remain, and they must be searched for. The search reads whole
  * tables, so a store that has passed it, or that this version has begun, gets a mark and is not searched again.
  *
- * The rows are read without their MACs, because the seal is not open yet. They decide only whether to refuse.
+ * The rows are read without their MACs, because the seal is not open yet. They decide only whether to refuse. A writer of
+ * the database can therefore cause a refusal, so the refusal names the row, and commands that only read the log ignore it.
  */
 import { EarlierFormError } from '../core/earlier-form.ts';
 import { FIRST_ACCOUNT } from '../core/ids.ts';
 import type { JsonObject } from '../core/json.ts';
+import { printable } from '../core/printable.ts';
 import type { Row, Store } from '../platform/database/contract.ts';
 import type { Rows, RowsChange } from '../platform/database/rows-contract.ts';
 import { scanPages } from '../platform/database/scan-all.ts';
@@ -39,7 +41,9 @@ const isEarlier: Readonly<Record<string, (row: JsonObject) => boolean>> = {
   volume: ({ attachment }) => lacks(attachment, 'slot'),
   key: ({ inStore, manager, policy }) =>
     lacks(inStore, 'heldSince') || (manager === 'AWS' && String(policy).includes('"auto-ebs-1"')),
-  lineage: ({ arrival }) => lacks((arrival as JsonObject | undefined)?.from, 'handle'),
+  // The table also has the keys that left HSMs, which name their cluster.
+  lineage: (row) => lacks('clusterId' in row ? row : (row.arrival as JsonObject | undefined)?.from, 'handle'),
+  'export-receipt': ({ from }) => lacks(from, 'handle'),
   'hsm-backup': ({ content }) => lacks(content, 'hostOpens', 'changes'),
   backup: ({ holds }) => (holds as JsonObject | undefined)?.hsmBackups !== undefined,
   'journal-segment': ({ version }) => version === 1,
@@ -50,21 +54,25 @@ type RowReader = Pick<Store, 'get' | 'scan'>;
 
 /** Rejects with EarlierFormError if the store has a row in an earlier form. It writes nothing. */
 export async function refuseEarlierRows(store: RowReader, what: string): Promise<void> {
-  if (await hasEarlierRows(store)) throw new EarlierFormError(what);
+  const row = await findEarlierRow(store);
+  if (row !== undefined) throw new EarlierFormError(what, row);
 }
 
-export async function hasEarlierRows(store: RowReader): Promise<boolean> {
+/** Returns the table and the printable id of the first row that has an earlier form or is missing. */
+export async function findEarlierRow(store: RowReader): Promise<string | undefined> {
+  // Another node may be committing these two rows together, so the one whose absence counts is read last.
+  const account = await store.get('account', FIRST_ACCOUNT);
   const mark = await store.get(markTable.name, MARK_ROW);
   // Policies never applied to the root users of such a store, and might now lock them out.
-  if (mark === undefined) return (await store.get('account', FIRST_ACCOUNT)) !== undefined;
-  if (contentOf(mark)?.hasCurrentForms === true) return false;
-  if (lacks(contentOf(await store.get('row-states', 'root')), 'digest')) return true;
+  if (mark === undefined) return account && `${markTable.name} ${MARK_ROW}`;
+  if (contentOf(mark)?.hasCurrentForms === true) return undefined;
+  if (lacks(contentOf(await store.get('row-states', 'root')), 'digest')) return 'row-states root';
   for (const [table, test] of Object.entries(isEarlier))
     for await (const row of scanPages((page) => store.scan(table, '', page), PAGE)) {
       const content = contentOf(row);
-      if (content !== undefined && test(content)) return true;
+      if (content !== undefined && test(content)) return `${table} ${printable(row.id)}`;
     }
-  return false;
+  return undefined;
 }
 
 /** Returns undefined for a damaged row, which its MAC refuses when it is used. */

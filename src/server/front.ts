@@ -1,6 +1,7 @@
 /** The front: the process that serves clients. The supervisor starts it and sends it the settings. */
 
 import { BackupError } from '../backup/errors.ts';
+import { EarlierFormError } from '../core/earlier-form.ts';
 import { ServiceError } from '../core/errors.ts';
 import { JsonLog } from '../core/log.ts';
 import { EngineError } from '../engine/protocol/messages.ts';
@@ -34,6 +35,7 @@ const REFUSALS = [
   JournalError,
   RowError,
   DomainError,
+  EarlierFormError,
   ListenError,
   TlsError,
   InitError,

@@ -8,7 +8,7 @@ import { folderRepository } from '../../src/backup/repository/folder.ts';
 import { pointName } from '../../src/backup/repository/repository.ts';
 import { planRestore } from '../../src/backup/restore/plan.ts';
 import { restoreBackup } from '../../src/backup/restore/restore.ts';
-import { refuseEarlierFolder } from '../../src/convert/earlier-folder.ts';
+import { refuseEarlierFiles, refuseEarlierFolder } from '../../src/convert/earlier-folder.ts';
 import { markSearched, newStoreMark, refuseEarlierRows } from '../../src/convert/earlier-rows.ts';
 import { EarlierFormError, earlierFormMessage } from '../../src/core/earlier-form.ts';
 import { FIRST_ACCOUNT } from '../../src/core/ids.ts';
@@ -33,12 +33,16 @@ async function contentsOf(folder: string) {
   return contents;
 }
 
+/** Only this row shows that the upgraded folder is older than its schema. */
+const EARLIER_ROW = 'object files/small';
+
 async function expectRefusal(folder: string, what: string, args: readonly string[]): Promise<void> {
+  const row = what.includes('/upgraded') ? EARLIER_ROW : undefined;
   const before = await contentsOf(folder);
   const { code, stdout, stderr } = await lockholm(args);
   assert.deepEqual(
     [code, stdout, stderr],
-    [1, '', `lockholm: ${earlierFormMessage(what)}\n`],
+    [1, '', `lockholm: ${earlierFormMessage(what, row)}\n`],
     args.join(' '),
   );
   assert.deepEqual(await contentsOf(folder), before, args.join(' '));
@@ -51,7 +55,8 @@ for (const [name, history] of Object.entries({
 }))
   test(`a folder of commit 0e84af8 ${history} is refused and unchanged`, async (t) => {
     const data = (await unpackVector(t, 'earlier-forms'))(name);
-    for (const command of ['serve --listen 127.0.0.1:0', 'audit tail', 'audit verify', 'audit repair --yes'])
+    const readers = name === 'upgraded' ? [] : ['audit tail', 'audit verify'];
+    for (const command of ['serve --listen 127.0.0.1:0', 'audit repair --yes', ...readers])
       await expectRefusal(data, `the data folder ${data}`, [...command.split(' '), '--data', data]);
   });
 
@@ -123,6 +128,8 @@ const forms: readonly (readonly [string, string, object, object])[] = [
   ['key', 'a', { inStore: { heldSince: 0 } }, { inStore: {} }],
   ['key', 'b', { manager: 'CUSTOMER', policy: '"auto-ebs-1"' }, { manager: 'AWS', policy: '"auto-ebs-1"' }],
   ['lineage', 'a', { arrival: {} }, { arrival: { from: {} } }],
+  ['lineage', 'b', { clusterId: '', handle: 1 }, { clusterId: '' }],
+  ['export-receipt', 'a', { from: { handle: 1 } }, { from: {} }],
   ['hsm-backup', 'a', { content: hsmBackup }, { content: { ...hsmBackup, hostOpens: undefined } }],
   ['hsm-backup', 'b', {}, { content: { ...hsmBackup, changes: undefined } }],
   ['backup', 'a', { holds: {} }, { holds: { hsmBackups: [] } }],
@@ -159,6 +166,27 @@ test('a store whose root users were exempt from policies is refused', async (t) 
   const account = ['account', FIRST_ACCOUNT, {}] as const;
   await assert.rejects(refuseEarlierRows(await storeWith(t, account), ''), EarlierFormError);
   await refuseEarlierRows(await storeWith(t, account, MARK), '');
+});
+
+test('a first account that another node is committing is not mistaken for an earlier form', async (t) => {
+  const store = await storeWith(t);
+  const put = [row(FIRST_ACCOUNT, 1, '{}', 'account'), row(MARK[1], 1, '{}', 'setting')];
+  const get: typeof store.get = async (table, id) => {
+    const found = await store.get(table, id);
+    if (put.length > 0) await store.commit({ put: put.splice(0) });
+    return found;
+  };
+  await refuseEarlierRows({ get, scan: (...range) => store.scan(...range) }, '');
+});
+
+test('a removed row is named as possible tampering, and does not stop the commands that read the log', async (t) => {
+  const data = await temporaryFolder(t);
+  await mkdir(journalPath(data));
+  const store = await openSqliteStore(storePath(data));
+  await store.commit({ put: [row(FIRST_ACCOUNT, 1, '{}', 'account')] });
+  await store.close();
+  await assert.rejects(refuseEarlierFolder(data), /its row setting policy-enforcement was tampered with/);
+  await refuseEarlierFiles(data);
 });
 
 test('a store that is new, or was searched once, is not searched again', async (t) => {

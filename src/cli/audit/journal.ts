@@ -1,6 +1,6 @@
 /** Reads the journal of a data folder from its files, or through the running node if the journal is in PostgreSQL. */
 
-import { refuseEarlierFolder } from '../../convert/earlier-folder.ts';
+import { refuseEarlierFiles } from '../../convert/earlier-folder.ts';
 import type { JournalPage, JournalQuery } from '../../log/operations/read-journal.ts';
 import type { JournalEntry } from '../../platform/audit/contract.ts';
 import { eventId } from '../../platform/audit/entry.ts';
@@ -38,7 +38,7 @@ export async function* readJournal(data: string, options: ReadOptions = {}): Asy
 }
 
 async function journalFolder(data: string): Promise<string> {
-  await refuseEarlierFolder(data);
+  await refuseEarlierFiles(data);
   return journalPath(data);
 }
 

@@ -1,6 +1,6 @@
 /** Reads the tree from the database of a data folder, or through the running node if it is in PostgreSQL. */
 import { existsSync } from 'node:fs';
-import { refuseEarlierFolder } from '../../convert/earlier-folder.ts';
+import { refuseEarlierFiles } from '../../convert/earlier-folder.ts';
 import type { StoredLog } from '../../log/tree/verify.ts';
 import { readRetentionStart } from '../../platform/audit/journal/retention.ts';
 import { TREE_ROW, type TreeRecord, tileId, tileTable, treeTable } from '../../platform/audit/tree-rows.ts';
@@ -40,7 +40,7 @@ export async function openStoredLog(data: string): Promise<OpenedLog> {
     throw new Failure(
       `${data} has neither a database nor a running node. Name the server's data folder with --data.`,
     );
-  await refuseEarlierFolder(data);
+  await refuseEarlierFiles(data);
   const { openUnverifiedRows } = await import('../../platform/database/sqlite/inspect.ts');
   const rows = openUnverifiedRows(storePath(data), true);
   const record = (await rows.get(treeTable, TREE_ROW))?.value;
