@@ -51,13 +51,16 @@ export async function waitFor<T>(what: string, look: () => Promise<T | false | u
 type More = { readonly [K in keyof CreateClusterCommandInput]?: CreateClusterCommandInput[K] | undefined };
 
 export class HsmUser {
-  readonly ca: CustomerCa = makeCustomerCa();
+  readonly ca: CustomerCa;
   /** To be called after the server was restarted on another port. */
   client: CloudHSMV2Client;
   unlockCode = '';
+  /** The server's `--hsm-port`. */
+  port = HSM_PORT;
   readonly #connections: HsmConnection[] = [];
 
-  constructor(server: Reachable) {
+  constructor(server: Reachable, ca = makeCustomerCa()) {
+    this.ca = ca;
     this.client = cloudHsmClient(server);
   }
 
@@ -88,6 +91,12 @@ export class HsmUser {
 
   async hsm(clusterId: string, hsmId: string): Promise<Hsm | undefined> {
     return (await this.cluster(clusterId))?.Hsms?.find(({ HsmId }) => HsmId === hsmId);
+  }
+
+  /** Returns HOST:PORT. DescribeClusters shows no port for an HSM on the server's machine. */
+  async addressOf(clusterId: string, hsmId: string): Promise<string> {
+    const shown = (await this.hsm(clusterId, hsmId))?.EniIp ?? '';
+    return shown.includes(':') ? shown : `${shown}:${this.port}`;
   }
 
   hsmReaches(clusterId: string, hsmId: string, state: string, message?: RegExp): Promise<Hsm> {
@@ -141,7 +150,7 @@ export class HsmUser {
 
   /** Connects like a client that has only the CA, to the address in DescribeClusters. */
   async connect(clusterId: string, hsmId: string, allowLocked = false): Promise<HsmConnection> {
-    const address = parseAddress((await this.hsm(clusterId, hsmId))?.EniIp ?? '');
+    const address = parseAddress(await this.addressOf(clusterId, hsmId));
     const trust = { anchor: this.ca.certificate, clusterId, allowLocked };
     const connection = await HsmConnection.connect({ address, trust });
     this.#connections.push(connection);
@@ -163,13 +172,8 @@ export class HsmUser {
   /** Adds an HSM like an administrator: approves the identity that the joining HSM shows. */
   async join(clusterId: string, member: string, zone: string = ZONES[1]): Promise<string> {
     const joining = await this.createHsm(clusterId, zone);
-    const { EniIp: host = '' } = await this.hsmReaches(
-      clusterId,
-      joining,
-      'CREATE_IN_PROGRESS',
-      /member approve/,
-    );
-    const identity = await identityAt(host);
+    await this.hsmReaches(clusterId, joining, 'CREATE_IN_PROGRESS', /member approve/);
+    const identity = await identityAt(await this.addressOf(clusterId, joining));
     const admin = await this.login(clusterId, member);
     await admin.call('approveMember', { hsmId: joining, identity });
     admin.close();

@@ -1,5 +1,5 @@
 /** Custodians for tests. They sign in this process, in the format of `ssh-keygen -Y sign`. */
-import { generateKeyPairSync, hash, type KeyObject, sign } from 'node:crypto';
+import { createPrivateKey, createPublicKey, hash, type KeyObject, sign } from 'node:crypto';
 import { callUnchecked } from '../../src/cli/operator-client.ts';
 import { type SignedFile, signedText } from '../../src/operator/custodians/documents.ts';
 import {
@@ -9,18 +9,21 @@ import {
   type Rules,
 } from '../../src/platform/service/custodians/rules.ts';
 
-type KeyPair = Record<'publicKey' | 'privateKey', KeyObject>;
-const pairs = new Map<string, KeyPair>();
-function pairOf(name: string): KeyPair {
-  const pair = pairs.get(name) ?? generateKeyPairSync('ed25519');
-  pairs.set(name, pair);
-  return pair;
-}
+/** A key depends only on the name, so that tests can sign for the custodians of the fixtures. */
+const privateKeyOf = (name: string): KeyObject =>
+  createPrivateKey({
+    key: hash('sha256', name, 'buffer'),
+    format: 'raw-private',
+    asymmetricKeyType: 'ed25519',
+  });
 
 const strings = (...all: readonly (string | Buffer)[]): Buffer =>
   Buffer.concat(all.flatMap((one) => [Buffer.of(0, 0, one.length >> 8, one.length & 255), Buffer.from(one)]));
 const keyBlob = (name: string): Buffer =>
-  strings('ssh-ed25519', pairOf(name).publicKey.export({ format: 'der', type: 'spki' }).subarray(-32));
+  strings(
+    'ssh-ed25519',
+    createPublicKey(privateKeyOf(name)).export({ format: 'der', type: 'spki' }).subarray(-32),
+  );
 
 export const person = (name: string, ...roles: readonly Role[]): Person => ({
   name,
@@ -33,7 +36,7 @@ function signature(name: string, namespace: string, message: string): string {
     Buffer.from('SSHSIG'),
     strings(namespace, '', 'sha512', hash('sha512', message, 'buffer')),
   ]);
-  const signed = strings('ssh-ed25519', sign(null, data, pairOf(name).privateKey));
+  const signed = strings('ssh-ed25519', sign(null, data, privateKeyOf(name)));
   const blob = Buffer.concat([
     Buffer.from('SSHSIG\0\0\0\x01'),
     strings(keyBlob(name), namespace, '', 'sha512', signed),

@@ -16,7 +16,7 @@ export interface CustomerCa {
   sign(csr: string, subject?: Name): string;
 }
 
-export function makeCustomerCa(): CustomerCa {
+export function makeCustomerCa(days = 3652): CustomerCa {
   const issuerKey = newKey();
   const issuer = distinguishedName({ CN: 'Customer CA' });
   const issue = (subject: Name, spki: Uint8Array): string =>
@@ -26,7 +26,7 @@ export function makeCustomerCa(): CustomerCa {
       issuer,
       issuerKey,
       from: new Date(),
-      to: new Date(Date.now() + 3652 * DAY_MS),
+      to: new Date(Date.now() + days * DAY_MS),
     });
   return {
     certificate: issue(issuer, spkiOfKey(issuerKey)),
