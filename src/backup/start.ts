@@ -2,6 +2,7 @@
 
 import { relative, sep } from 'node:path';
 import { assertDefined } from '../core/ids.ts';
+import { repeat } from '../core/repeat.ts';
 import type { FileJournal } from '../platform/audit/journal/journal.ts';
 import type { Audit } from '../platform/audit/open-audit.ts';
 import type { Leader } from '../platform/database/leader.ts';
@@ -158,8 +159,7 @@ export async function bindBackup(front: BackupStart) {
   function recoverOthers(): () => void {
     const recover = () =>
       lone.recover().catch((error: unknown) => log.warn('a backup was not recorded', { error }));
-    const recovering = setInterval(recover, 60_000).unref();
-    return () => clearInterval(recovering);
+    return repeat(60_000, recover);
   }
 
   return {

@@ -1,9 +1,9 @@
 import { get as httpGet, type IncomingMessage } from 'node:http';
 import { get as httpsGet } from 'node:https';
 import { text } from 'node:stream/consumers';
-import { setTimeout as delay } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
 import { messageOf } from '../core/errors.ts';
+import { retry } from '../core/retry.ts';
 import { addressText } from '../hsm/client/address.ts';
 import { addProfileOptions, findServer, type ProfileOptions, selectProfile } from './api-profile.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
@@ -57,20 +57,24 @@ async function untilReady(options: Options, configured: string, hasData: boolean
   // A restored folder has no `config`, and the settings and the environment still point at the old server.
   const usesSocket = hasData && !options.endpointUrl && !options.profile;
   let endpoint = usesSocket ? options.data : given || configured;
-  for (const deadline = performance.now() + seconds * 1000; ; await delay(POLL_MS)) {
-    try {
-      if (usesSocket) return await requireReady(options.data, deadline - performance.now());
-      const { url, ca } = await findServer(options, env, hasProfile ? await selectProfile(options, env) : {});
-      endpoint = url || configured;
-      await requireHealthy(new URL('/healthz', endpoint), ca, deadline - performance.now());
-      return endpoint;
-    } catch (error) {
-      if (performance.now() + POLL_MS <= deadline) continue;
-      const hint = usesSocket ? '' : await sealedHint(options.data);
-      // A call that waits for the database looks like a server that hangs.
-      const reason = (usesSocket && (await unreadyReason(options.data))) || messageOf(error);
-      throw new Failure(`The server at ${endpoint} is not ready after ${seconds} s: ${reason}${hint}`);
-    }
+  const deadline = performance.now() + seconds * 1000;
+  const attempt = async () => {
+    if (usesSocket) return await requireReady(options.data, deadline - performance.now());
+    const { url, ca } = await findServer(options, env, hasProfile ? await selectProfile(options, env) : {});
+    endpoint = url || configured;
+    await requireHealthy(new URL('/healthz', endpoint), ca, deadline - performance.now());
+    return endpoint;
+  };
+  try {
+    return await retry(attempt, {
+      isTransient: () => performance.now() + POLL_MS <= deadline,
+      pauseMs: POLL_MS,
+    });
+  } catch (error) {
+    const hint = usesSocket ? '' : await sealedHint(options.data);
+    // A call that waits for the database looks like a server that hangs.
+    const reason = (usesSocket && (await unreadyReason(options.data))) || messageOf(error);
+    throw new Failure(`The server at ${endpoint} is not ready after ${seconds} s: ${reason}${hint}`);
   }
 }
 

@@ -5,6 +5,7 @@
 import type { ChildProcess } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { programFile } from '../core/program-file.ts';
+import { repeat } from '../core/repeat.ts';
 import { FATAL_EXIT } from '../engine/protocol/ipc.ts';
 import { HostLink, type HostReply, type RollbackMark } from '../hsm/client/host-link.ts';
 import { CHANGE_SPACE, DISK_FULL, HsmError } from '../hsm/protocol/errors.ts';
@@ -58,7 +59,7 @@ export class HostedHsm {
   #portProblem = '';
   #diskProblem = '';
   #problem = '';
-  #healthCheck: NodeJS.Timeout | undefined;
+  #stopHealthChecks: (() => void) | undefined;
   #restart: NodeJS.Timeout | undefined;
   #hasReplica: boolean | undefined;
   #stopped = false;
@@ -300,7 +301,7 @@ export class HostedHsm {
     await link.call('start', this.#startRequest(), START_MS);
     this.#link = link;
     this.#hasReplica = undefined;
-    this.#healthCheck = setInterval(() => this.checkHealth(), HEALTH_CHECK_MS).unref();
+    this.#stopHealthChecks = repeat(HEALTH_CHECK_MS, () => this.checkHealth());
     await this.refresh();
     this.#setProblem('');
   }
@@ -330,7 +331,7 @@ export class HostedHsm {
   }
 
   #ended(code: number | null, livedMs: number): void {
-    clearInterval(this.#healthCheck);
+    this.#stopHealthChecks?.();
     this.#child = undefined;
     this.#link?.close();
     this.#link = undefined;

@@ -1,9 +1,9 @@
 /** Starts the comparison of deciding rows with the journal: docs/decisions/fresh-rows.md. */
 
 import { DAY_MS } from '../core/clock.ts';
+import { repeat, repeatSerially } from '../core/repeat.ts';
 import { declarationTable } from '../custody/declarations.ts';
 import type { FreshRows } from '../platform/audit/fresh-rows/fresh-rows.ts';
-import { repeat } from '../platform/audit/postgres/leader-work.ts';
 import { accountTable } from '../platform/auth/accounts.ts';
 import type { Leader } from '../platform/database/leader.ts';
 import type { PostgresStore } from '../platform/database/postgres/store.ts';
@@ -61,18 +61,21 @@ export function followJournal(
   tickMs = COMPARE_TICK_MS,
 ): () => Promise<void> {
   log.onChange = (changes) => rows.invalidate(changes);
-  const overdue = setInterval(() => {
-    for (const { name } of tables) log.markBehind(name);
-    rows.clearCache();
-  }, 3 * tickMs).unref();
+  const awaitOverdue = () =>
+    repeat(3 * tickMs, () => {
+      for (const { name } of tables) log.markBehind(name);
+      rows.clearCache();
+    });
+  let stopAwaiting = awaitOverdue();
   const stopping = new AbortController();
-  const following = repeat({ tickMs, report }, stopping.signal, async () => {
+  const following = repeatSerially({ tickMs, report }, stopping.signal, async () => {
     await log.catchUp();
-    overdue.refresh();
+    stopAwaiting();
+    stopAwaiting = awaitOverdue();
   });
   return () => {
     stopping.abort();
-    return following.then(() => clearInterval(overdue));
+    return following.then(() => stopAwaiting());
   };
 }
 
@@ -82,7 +85,7 @@ export function watchRows({ log, closing, freshRows, leader, rows }: CheckedFron
   const stopping = new AbortController();
   const { signal } = stopping;
   let compared = Number.NEGATIVE_INFINITY;
-  const comparing = repeat({ tickMs: COMPARE_TICK_MS, report }, signal, async () => {
+  const comparing = repeatSerially({ tickMs: COMPARE_TICK_MS, report }, signal, async () => {
     await freshRows.log.catchUp();
     // The head may have been hidden during the start, and only the leader signs checkpoints regularly.
     if (freshRows.mode !== 'held') await requireHistory(freshRows, rows);
@@ -97,9 +100,13 @@ export function watchRows({ log, closing, freshRows, leader, rows }: CheckedFron
   });
   closing.defer(
     leader.whileLeading((term) => {
-      const saving = repeat({ tickMs: SAVE_TICK_MS, report: notSaved(log) }, term.signal, async () => {
-        if (freshRows.log.isSaveDue) await freshRows.log.save();
-      });
+      const saving = repeatSerially(
+        { tickMs: SAVE_TICK_MS, report: notSaved(log) },
+        term.signal,
+        async () => {
+          if (freshRows.log.isSaveDue) await freshRows.log.save();
+        },
+      );
       return () => saving;
     }),
   );

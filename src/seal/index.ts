@@ -1,6 +1,7 @@
 /** The seal, and the domain keys that it protects (docs/operate/seals.md). */
 
 import type { Clock } from '../core/clock.ts';
+import { repeat } from '../core/repeat.ts';
 import type { LeaderWork } from '../platform/database/leader.ts';
 import { endedSealTable } from '../platform/database/nodes.ts';
 import { untypedTable } from '../platform/database/table.ts';
@@ -47,8 +48,7 @@ export function startSeal(
 ): StartedSeal {
   const { seal, domain, rows, events, live, log, closing } = parts;
   // A failure is recorded in the seal's state.
-  const checks = setInterval(() => seal({ call: 'check' }).catch(() => undefined), CHECK_MS).unref();
-  closing.defer(() => clearInterval(checks));
+  closing.defer(repeat(CHECK_MS, () => seal({ call: 'check' }).catch(() => undefined)));
   whileLeading(() =>
     startRotationSchedule({
       ...events,

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../core/errors.ts';
+import { exponentialBackoff } from '../core/retry.ts';
 import { placeOperatorSocket } from '../operator/socket.ts';
 import { sealProblems } from '../seal/problems.ts';
 import { waitingFor } from '../seal/state.ts';
@@ -12,8 +13,7 @@ import type { Settings } from '../settings/settings.ts';
 import { createLog } from '../wire/process-log.ts';
 import { answerProbes, httpServer, type Reply } from './probes.ts';
 
-const FIRST_RETRY_MS = 1000;
-const LAST_RETRY_MS = 60_000;
+const pauseAfter = exponentialBackoff(1000, 60_000);
 const MAX_BODY = 4096;
 const log = createLog('supervisor');
 
@@ -40,13 +40,13 @@ export async function waitUntilOpen(
   closing.defer(await placeOperatorSocket(data, (path) => once(operator.listen({ path }), 'listening')));
 
   let logged = '';
-  for (let waitMs = FIRST_RETRY_MS; ; waitMs = Math.min(2 * waitMs, LAST_RETRY_MS)) {
+  for (let failures = 1; ; failures += 1) {
     await seal.tryPrograms(signal);
     if (seal.isOpen || signal.aborted) return;
     const message = waitingFor(seal.describe());
     if (message !== logged) log('sealed', { message });
     logged = message;
-    await delay(waitMs, undefined, { signal }).catch(() => undefined);
+    await delay(pauseAfter(failures), undefined, { signal }).catch(() => undefined);
   }
 }
 

@@ -7,9 +7,11 @@
 import type { Socket } from 'node:net';
 import type { CodedError } from '../core/errors.ts';
 import { assertDefined } from '../core/ids.ts';
+import { repeat } from '../core/repeat.ts';
 import { type Field, type FieldType, FrameError, type Reader, struct, text, u8 } from './codec.ts';
 import { FrameSocket } from './frame-socket.ts';
 import { ERROR_CODE } from './frames.ts';
+import { PendingCalls } from './pending-calls.ts';
 
 const REPLY = 128;
 /** The link stops reading while this many incoming requests are unanswered. */
@@ -98,12 +100,11 @@ export interface LinkOptions {
   readonly pauseWhenBlocked: boolean;
 }
 
-interface Pending {
+/** The form and code of the reply to a call, and its deadline by `performance.now`. */
+interface Expected {
   readonly reply: Field<unknown>;
   readonly code: number;
   readonly due: number;
-  resolve(value: unknown): void;
-  reject(error: Error): void;
 }
 
 const CLOSED = 'the connection is closed';
@@ -116,10 +117,9 @@ export class Link<Out extends Table, Code extends string> {
   readonly #errors: LinkErrors<Code>;
   readonly #options: LinkOptions;
   readonly #frames: FrameSocket;
-  readonly #pending = new Map<number, Pending>();
+  readonly #pending = new PendingCalls<unknown, Expected>();
   #underWay = 0;
-  #lastId = 0;
-  #sweeper: NodeJS.Timeout | undefined;
+  #stopSweeping: (() => void) | undefined;
 
   constructor(socket: Socket, table: Out, errors: LinkErrors<Code>, options: LinkOptions) {
     this.#table = table;
@@ -161,42 +161,26 @@ export class Link<Out extends Table, Code extends string> {
     request: Asked<Out, N>,
     deadlineMs = this.#options.deadlineMs ?? DEADLINE_MS,
   ): Promise<Answered<Out, N>> {
-    return new Promise((resolve, reject) => {
-      if (this.closed) {
-        reject(new this.#errors.type('unavailable', CLOSED));
-        return;
-      }
-      const message = this.#table[name] as unknown as Omit<Route, 'handle'>;
-      const id = this.#nextId();
+    if (this.closed) return Promise.reject(new this.#errors.type('unavailable', CLOSED));
+    const message = this.#table[name] as unknown as Omit<Route, 'handle'>;
+    const send = (id: number): void => {
       try {
         this.#frames.send(id, message.code, (writer) => message.request.write(writer, request));
       } catch (error) {
-        reject(
-          new this.#errors.type('refused', error instanceof Error ? error.message : 'cannot be encoded'),
-        );
-        return;
+        throw new this.#errors.type('refused', error instanceof Error ? error.message : 'cannot be encoded');
       }
-      const due = performance.now() + deadlineMs;
-      const settle = resolve as (value: unknown) => void;
-      this.#pending.set(id, {
-        reply: message.reply,
-        code: message.code + REPLY,
-        due,
-        resolve: settle,
-        reject,
-      });
-      this.#sweeper ??= setInterval(() => this.#sweep(), SWEEP_MS).unref();
-    });
+      this.#stopSweeping ??= repeat(SWEEP_MS, () => this.#sweep());
+    };
+    const expected = {
+      reply: message.reply,
+      code: message.code + REPLY,
+      due: performance.now() + deadlineMs,
+    };
+    return this.#pending.start(send, expected) as Promise<Answered<Out, N>>;
   }
 
   close(reason?: Error): void {
     this.#frames.close(reason);
-  }
-
-  #nextId(): number {
-    do this.#lastId = (this.#lastId + 1) >>> 0;
-    while (this.#pending.has(this.#lastId));
-    return this.#lastId;
   }
 
   #receive(id: number, code: number, body: Reader): void {
@@ -256,38 +240,33 @@ export class Link<Out extends Table, Code extends string> {
   }
 
   #settle(id: number, code: number, body: Reader): void {
-    const call = this.#pending.get(id);
+    const expected = this.#pending.detailsOf(id);
     // The reply came after its deadline.
-    if (call === undefined) return;
+    if (expected === undefined) return;
+    // A malformed reply throws while its call is still pending, so that the close rejects it.
     if (code === ERROR_CODE) {
       const error = readError(body, this.#errors);
-      this.#pending.delete(id);
-      call.reject(error);
+      this.#pending.take(id)?.reject(error);
       return;
     }
-    if (code !== call.code) throw new FrameError('the reply type does not match the request');
-    const reply = call.reply.read(body);
+    if (code !== expected.code) throw new FrameError('the reply type does not match the request');
+    const reply = expected.reply.read(body);
     body.end();
-    this.#pending.delete(id);
-    call.resolve(reply);
+    this.#pending.take(id)?.resolve(reply);
   }
 
   #sweep(): void {
     const now = performance.now();
-    for (const [id, call] of this.#pending) {
-      if (call.due > now) continue;
-      this.#pending.delete(id);
-      call.reject(new this.#errors.type('unavailable', 'no answer in time'));
-    }
+    const late = () => new this.#errors.type('unavailable', 'no answer in time');
+    this.#pending.rejectAll(late, ({ due }) => due <= now);
     if (this.#pending.size > 0) return;
-    clearInterval(this.#sweeper);
-    this.#sweeper = undefined;
+    this.#stopSweeping?.();
+    this.#stopSweeping = undefined;
   }
 
   #closed(reason: Error | undefined): void {
-    clearInterval(this.#sweeper);
-    for (const call of this.#pending.values()) call.reject(new this.#errors.type('unavailable', CLOSED));
-    this.#pending.clear();
+    this.#stopSweeping?.();
+    this.#pending.rejectAll(() => new this.#errors.type('unavailable', CLOSED));
     this.#options.closed?.(reason);
   }
 }

@@ -70,6 +70,12 @@ const rules: readonly Rule[] = [
     catches: ['Math.random()'],
   },
   {
+    name: 'periodic work uses core/repeat.ts',
+    pattern: /\bsetInterval\b/,
+    allowed: ['core/repeat.ts'],
+    catches: ['setInterval(work, 1000)', 'import { setInterval as every }'],
+  },
+  {
     name: 'only platform/processes/, server/, seal/supervisor/, the two hosts and cli/ start processes',
     pattern: /\b(?:spawn|spawnSync|execFile|execFileSync|execSync|fork)\(/,
     allowed: [

@@ -4,6 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../../core/errors.ts';
 import { assertDefined } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
+import { repeat } from '../../core/repeat.ts';
 import { TaskQueue } from '../../core/task-queue.ts';
 import { coalesceRuns } from '../../platform/database/coalesce-runs.ts';
 import type { CallProcess } from '../../platform/processes/call-process.ts';
@@ -41,7 +42,7 @@ export class ContinuousBackup implements Backup {
   #abort = new AbortController();
   #opening: Promise<BackupSession> | undefined;
   #session: BackupSession | undefined;
-  #timer: NodeJS.Timeout | undefined;
+  #stopPolling: (() => void) | undefined;
   #isStopped = false;
   #wantsSnapshot = false;
   #nextPoint = 0;
@@ -87,12 +88,12 @@ export class ContinuousBackup implements Backup {
   }
 
   get #isAvailable(): boolean {
-    return this.#timer !== undefined && !this.#isDown && !this.#isStalled && !this.#isStopped;
+    return this.#stopPolling !== undefined && !this.#isDown && !this.#isStalled && !this.#isStopped;
   }
 
   /** Starts writing. Resolves when the repository has been compared with the server, or has proved unavailable. */
   async start(): Promise<void> {
-    this.#timer ??= setInterval(() => this.#tick(), POLL_MS).unref();
+    this.#stopPolling ??= repeat(POLL_MS, () => this.#tick());
     await this.#wait(() => this.#open());
   }
 
@@ -100,7 +101,7 @@ export class ContinuousBackup implements Backup {
   async stop(): Promise<void> {
     await Promise.race([this.save(), delay(STALL_MS, undefined, { ref: false })]);
     this.#isStopped = true;
-    clearInterval(this.#timer);
+    this.#stopPolling?.();
     this.#abort.abort(new Error('the server stopped'));
     this.#child.kill();
     for (const check of this.#waits) check(false);
@@ -220,7 +221,7 @@ export class ContinuousBackup implements Backup {
   }
 
   #open(): Promise<BackupSession> {
-    if (this.#isStopped || this.#timer === undefined)
+    if (this.#isStopped || this.#stopPolling === undefined)
       return Promise.reject(new Error('the backup is not running'));
     const abort = this.#abort;
     const failed = (error: unknown): void => this.#fail(abort, error);

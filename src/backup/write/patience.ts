@@ -1,6 +1,6 @@
 /** Waits for the places that a backup reads content from. */
 
-import { setTimeout as sleep } from 'node:timers/promises';
+import { retry } from '../../core/retry.ts';
 import { BucketError } from '../../platform/bucket/errors.ts';
 import { VolumeError } from '../../volume-host/errors.ts';
 import type { Repository } from '../repository/repository.ts';
@@ -15,15 +15,11 @@ export type Patiently = <T>(work: () => Promise<T>) => Promise<T>;
  */
 export const patienceOf =
   (repository: Repository, isLone: boolean): Patiently =>
-  async (work) => {
-    for (;;) {
-      try {
-        return await work();
-      } catch (error) {
-        if (isLone || !(error instanceof BucketError || error instanceof VolumeError)) throw error;
-      }
-      await sleep(RETRY_MS, undefined, { ref: false });
+  (work) =>
+    retry(work, {
+      isTransient: (error) => !isLone && (error instanceof BucketError || error instanceof VolumeError),
+      pauseMs: RETRY_MS,
+      isBackground: true,
       // This rejects once the session has ended.
-      await repository.list('end');
-    }
-  };
+      beforeRetry: () => repository.list('end'),
+    });

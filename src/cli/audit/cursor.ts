@@ -1,4 +1,6 @@
 /** `audit tail --cursor`: a file that records the last entry that was printed (docs/formats/journal.md, "Cursors"). */
+
+import { repeat } from '../../core/repeat.ts';
 import type { JournalEntry } from '../../platform/audit/contract.ts';
 import { parseEnvelope } from '../../platform/audit/entry.ts';
 import { coalesceRuns } from '../../platform/database/coalesce-runs.ts';
@@ -45,7 +47,9 @@ export async function readFromCursor({
   });
   const failed = new AbortController();
   const stop = AbortSignal.any([interrupt, failed.signal]);
-  const timer = setInterval(() => save().catch((error: unknown) => failed.abort(error)), SAVE_MS);
+  const stopSaving = repeat(SAVE_MS, () => save().catch((error: unknown) => failed.abort(error)), {
+    keepsAlive: true,
+  });
   try {
     let expected = start.from;
     for await (const entry of readJournal(data, { ...start, ...(follow && { follow: stop }) })) {
@@ -59,7 +63,7 @@ export async function readFromCursor({
       expected = entry.index + 1;
     }
   } finally {
-    clearInterval(timer);
+    stopSaving();
     if (!failed.signal.aborted) await save();
   }
   failed.signal.throwIfAborted();

@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { repeat } from '../../core/repeat.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
@@ -17,12 +18,11 @@ export function registerPrune(backup: Command): void {
       if (await writeRequest(data, 'PruneBackup', {}, options)) return;
       const line = progressLine();
       const began = Date.now();
-      const timer = setInterval(
-        () => line.show(`taking a snapshot and pruning: ${Math.round((Date.now() - began) / 1000)} s`),
-        1000,
-      );
+      const show = () =>
+        line.show(`taking a snapshot and pruning: ${Math.round((Date.now() - began) / 1000)} s`);
+      const stopShowing = repeat(1000, show, { keepsAlive: true });
       const pruned = await callOperator(data, 'PruneBackup', {}).finally(() => {
-        clearInterval(timer);
+        stopShowing();
         line.end();
       });
       if (json) printJson(pruned);

@@ -1,6 +1,7 @@
 /** Copies one object onto itself under another key. Every write has If-Match, so a concurrent write always survives. */
 import type { IncomingHttpHeaders } from 'node:http';
 import { isDeepStrictEqual } from 'node:util';
+import { retry } from '../../core/retry.ts';
 import { parseXml, writeXml } from '../../platform/api/rest-xml/xml.ts';
 import { s3Path } from '../../platform/bucket/s3-wire.ts';
 import { type ApiClient, ApiFailure, type ApiReply } from '../api-client.ts';
@@ -29,14 +30,12 @@ const changed = (): ApiFailure => new ApiFailure(412, 'PreconditionFailed', 'The
 
 /** Starts again if the object changes meanwhile. Rejects only if the server is unreachable. */
 export async function rekeyObject(plan: CopyPlan, object: Version): Promise<Outcome> {
-  for (let tries = 1; ; tries++) {
-    try {
-      return await copyOnce(plan, object);
-    } catch (error) {
-      if (!(error instanceof ApiFailure)) throw error;
-      if (error.code === '400') return { problem: 'It needs its customer-provided key (SSE-C).' };
-      if (tries === TRIES || !CHANGED.includes(error.code)) return { problem: error.message };
-    }
+  const isTransient = (error: unknown) => error instanceof ApiFailure && CHANGED.includes(error.code);
+  try {
+    return await retry(() => copyOnce(plan, object), { isTransient, attempts: TRIES });
+  } catch (error) {
+    if (!(error instanceof ApiFailure)) throw error;
+    return { problem: error.code === '400' ? 'It needs its customer-provided key (SSE-C).' : error.message };
   }
 }
 

@@ -1,6 +1,7 @@
 /** The connections of `volume connect` to one attachment of a volume. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from '../../core/errors.ts';
+import { exponentialBackoff } from '../../core/retry.ts';
 import * as lockholm from '../../core/shapes/lockholm.ts';
 import type { Channel } from '../../volume-host/nbd/channel.ts';
 import { dial, goOption, type NbdTarget, type OptionRequest } from '../../volume-host/nbd/dial.ts';
@@ -13,7 +14,7 @@ export interface LinkOptions extends ProfileOptions {
   readonly address?: Pick<NbdTarget, 'host' | 'port'>;
 }
 
-const RETRY_MS = { first: 100, max: 3000 } as const;
+const pauseAfter = exponentialBackoff(100, 3000);
 const DETACHED = new Set(['IncorrectState', 'InvalidVolume.NotFound']);
 
 export class Link {
@@ -118,8 +119,8 @@ const reasonOf = (error: unknown): string => messageOf(error) || 'the connection
 
 /** Yields at once, and then after growing pauses, until the signal aborts. */
 async function* attempts(signal: AbortSignal): AsyncGenerator<void> {
-  for (let ms: number = RETRY_MS.first; !signal.aborted; ms = Math.min(2 * ms, RETRY_MS.max)) {
+  for (let failures = 1; !signal.aborted; failures += 1) {
     yield;
-    await sleep(ms, undefined, { signal }).catch(() => undefined);
+    await sleep(pauseAfter(failures), undefined, { signal }).catch(() => undefined);
   }
 }

@@ -3,6 +3,7 @@
  * socket pair is replaced.
  */
 import type { Socket } from 'node:net';
+import { repeat } from '../../core/repeat.ts';
 import { type Field, FrameError, type Reader, text, u8, Writer } from '../../wire/codec.ts';
 import { FrameSocket } from '../../wire/frame-socket.ts';
 import { ERROR_CODE, writeFrame } from '../../wire/frames.ts';
@@ -61,7 +62,7 @@ export class ClientLane {
   #lastId = HELLO_ID;
   #link: FrameSocket | undefined;
   #hello: Hello | undefined;
-  #sweeper: NodeJS.Timeout | undefined;
+  #stopSweeping: (() => void) | undefined;
   #greeter: NodeJS.Timeout | undefined;
   #closed = false;
 
@@ -113,14 +114,14 @@ export class ClientLane {
       const due = performance.now() + deadlineMs;
       this.#pending.set(id, { name, request, size, due, resolve, reject, sent: sendNow });
       this.#pendingBytes += size;
-      this.#sweeper ??= setInterval(() => this.#sweep(), SWEEP_MS).unref();
+      this.#stopSweeping ??= repeat(SWEEP_MS, () => this.#sweep());
     });
   }
 
   close(): void {
     this.#closed = true;
     this.#drop();
-    clearInterval(this.#sweeper);
+    this.#stopSweeping?.();
     for (const id of [...this.#pending.keys()]) {
       this.#take(id)?.reject(new EngineError('unavailable', 'the client is closed'));
     }
@@ -243,8 +244,8 @@ export class ClientLane {
       this.#take(id)?.reject(new EngineError('unavailable', 'no answer from the engine in time'));
     }
     if (this.#pending.size > 0) return;
-    clearInterval(this.#sweeper);
-    this.#sweeper = undefined;
+    this.#stopSweeping?.();
+    this.#stopSweeping = undefined;
   }
 }
 

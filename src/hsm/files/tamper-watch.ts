@@ -3,6 +3,8 @@
  * write it compares their ctime (hsm/files/file.ts), and verifies all files if one differs. It also verifies the store once
  * a minute.
  */
+
+import { repeat } from '../../core/repeat.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { type TamperAnswer, tamperAnswers } from '../protocol/values.ts';
 import type { AuditLog } from './audit-log.ts';
@@ -24,7 +26,7 @@ export class TamperWatch {
   /** Ends the use of keys. `isRollback`: the files were replaced by older copies. */
   readonly #react: (what: string, isRollback: boolean) => HsmError;
   #watched: Watched | undefined;
-  #timer: NodeJS.Timeout | undefined;
+  #stopVerifying: (() => void) | undefined;
   #checkedAt = 0;
 
   constructor(react: (what: string, isRollback: boolean) => HsmError) {
@@ -35,11 +37,11 @@ export class TamperWatch {
     this.end();
     this.#watched = watched;
     for (const file of this.#files()) file.guard = () => this.#verify();
-    this.#timer = setInterval(() => this.#verifyInBackground(), EVERY_MS).unref();
+    this.#stopVerifying = repeat(EVERY_MS, () => this.#verifyInBackground());
   }
 
   end(): void {
-    clearInterval(this.#timer);
+    this.#stopVerifying?.();
     for (const file of this.#files()) file.guard = () => undefined;
     this.#watched = undefined;
   }

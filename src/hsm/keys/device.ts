@@ -4,6 +4,7 @@
  */
 import type { Socket } from 'node:net';
 import { setTimeout as wait } from 'node:timers/promises';
+import { repeat } from '../../core/repeat.ts';
 import type { FieldType } from '../../wire/codec.ts';
 import type { DeviceKey } from '../files/objects.ts';
 import { toBroker } from '../protocol/broker-messages.ts';
@@ -42,7 +43,7 @@ const NO_PIN = 'it has no valid PIN. An administrator enters it with: lockholm h
 export class DeviceClient {
   readonly #hsm: UnlockedHsm;
   readonly #hooks: DeviceHooks;
-  readonly #timer = setInterval(() => void this.#probe(), PROBE_MS).unref();
+  readonly #stopProbing = repeat(PROBE_MS, () => this.#probe());
   #connection: Connection | undefined;
   /** A PIN that the token refused. It is also removed from the store, unless the disk is full. */
   #refused: string | undefined;
@@ -126,7 +127,7 @@ export class DeviceClient {
   /** Called when the HSM drops its keys. */
   close(): void {
     this.#isClosed = true;
-    clearInterval(this.#timer);
+    this.#stopProbing();
     this.#disconnect();
   }
 

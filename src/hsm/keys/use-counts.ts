@@ -4,6 +4,7 @@
  * REPORT_USES.
  */
 
+import { repeat } from '../../core/repeat.ts';
 import type { AuditLog } from '../files/audit-log.ts';
 import { HsmError } from '../protocol/errors.ts';
 
@@ -25,11 +26,11 @@ interface Count {
 export class UseCounts {
   readonly #audit: AuditLog;
   readonly #counts = new Map<string, Count>();
-  readonly #timer: NodeJS.Timeout;
+  readonly #stopReporting: () => void;
 
   constructor(audit: AuditLog) {
     this.#audit = audit;
-    this.#timer = setInterval(() => this.#reportIfPossible(), REPORT_MS).unref();
+    this.#stopReporting = repeat(REPORT_MS, () => this.#reportIfPossible());
   }
 
   /** Counts one use. Returns the number of uses in this session. */
@@ -53,7 +54,7 @@ export class UseCounts {
 
   /** Writes all counts and stops the timer. */
   close(): void {
-    clearInterval(this.#timer);
+    this.#stopReporting();
     this.#reportIfPossible();
   }
 

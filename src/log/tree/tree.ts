@@ -2,6 +2,7 @@
 import { hash } from 'node:crypto';
 import { messageOf, ServiceError } from '../../core/errors.ts';
 import { assertDefined } from '../../core/ids.ts';
+import { repeatSerially } from '../../core/repeat.ts';
 import { TaskQueue } from '../../core/task-queue.ts';
 import type { StatementPurpose } from '../../core/tlog/checkpoint.ts';
 import type { TileTree } from '../../core/tlog/tiles.ts';
@@ -12,7 +13,6 @@ import {
   type Witness,
   witnessName,
 } from '../../platform/audit/log-tree.ts';
-import { repeat } from '../../platform/audit/postgres/leader-work.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
 import { StoreError } from '../../platform/database/contract.ts';
 import type { LeaderWork } from '../../platform/database/leader.ts';
@@ -131,7 +131,7 @@ export class ServerTree implements LogTree {
   readonly lead: LeaderWork = ({ signal }) => {
     const { journal, report } = this.#parts;
     let due = performance.now() + this.#intervalMs;
-    const rounds = repeat({ tickMs: this.#intervalMs / TICKS, report }, signal, async (tick) => {
+    const rounds = repeatSerially({ tickMs: this.#intervalMs / TICKS, report }, signal, async (tick) => {
       if (tick === 0) due = await this.#findFirstDue(due);
       if (performance.now() >= due) {
         due = performance.now() + this.#intervalMs;

@@ -6,6 +6,7 @@ import { createSecureContext } from 'node:tls';
 import { DAY_MS } from '../../core/clock.ts';
 import { FIRST_ACCOUNT } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
+import { repeat } from '../../core/repeat.ts';
 import { coalesceRuns } from '../../platform/database/coalesce-runs.ts';
 import type { Settings } from '../../settings/settings.ts';
 import { openLocalAuthority } from './local-authority.ts';
@@ -48,8 +49,7 @@ export async function openTls(settings: Settings, log: Log): Promise<Tls | undef
   return {
     ...issue(),
     follow(this: Tls, use) {
-      const timer = setInterval(() => use(Object.assign(this, issue()).certificate), RENEWAL_MS).unref();
-      return () => clearInterval(timer);
+      return repeat(RENEWAL_MS, () => use(Object.assign(this, issue()).certificate));
     },
   };
 }
@@ -106,8 +106,7 @@ export async function fromFiles(certPath: string, keyPath: string, log: Log, fla
           log.error('the TLS certificate was not renewed: the previous one stays in use', { reason });
         this.rejection = reason;
       });
-      const timer = setInterval(poll, POLL_MS).unref();
-      return () => clearInterval(timer);
+      return repeat(POLL_MS, poll);
     },
   };
 }

@@ -6,6 +6,7 @@
  * stored list is deleted or rolled back, it is completed by rereading more of the journal.
  */
 
+import { repeat } from '../../core/repeat.ts';
 import { coalesceRuns } from '../database/coalesce-runs.ts';
 import type { Rows } from '../database/rows-contract.ts';
 import { settingTable } from '../database/table.ts';
@@ -46,13 +47,13 @@ export class DeclarationEntries {
   #stored = 0;
   #storing: Promise<void> | undefined;
   #unsubscribe: () => void = () => undefined;
-  readonly #timer: NodeJS.Timeout;
+  readonly #stopStoring: () => void;
 
   private constructor(parts: DeclarationEntriesParts, { index, entries }: StoredList) {
     this.#parts = parts;
     this.#entries = [...entries];
     this.#index = index;
-    this.#timer = setInterval(() => void this.#store(), STORE_MS).unref();
+    this.#stopStoring = repeat(STORE_MS, () => this.#store());
   }
 
   /** Loads and updates the list. Rejects with JournalError, StoreError, or RowError if the list is not authentic. */
@@ -71,7 +72,7 @@ export class DeclarationEntries {
   }
 
   async close(): Promise<void> {
-    clearInterval(this.#timer);
+    this.#stopStoring();
     this.#unsubscribe();
     await this.#store();
   }

@@ -9,6 +9,7 @@
  * `mark` is the new watermark.
  */
 import { hash } from 'node:crypto';
+import { repeat } from '../../core/repeat.ts';
 import type { OutboxEvent, OutboxRow, Store } from '../database/contract.ts';
 import { outboxFacts } from '../database/outbox-row.ts';
 import { notAuthentic } from '../database/row-content.ts';
@@ -103,7 +104,7 @@ export class Outbox {
   readonly #report: (error: Error) => void;
   #dropping: string[] = [];
   #timer: NodeJS.Timeout | undefined;
-  readonly #sweeper: NodeJS.Timeout;
+  readonly #stopSweeping: () => void;
   #sweeping: Promise<void> | undefined;
   /** The rows of the outbox when it was last read, and the size of the journal just before. */
   #seen: { readonly ids: ReadonlySet<string>; readonly mark: number };
@@ -115,7 +116,7 @@ export class Outbox {
     this.#report = parts.report ?? process.emitWarning;
     this.#watermark = parts.journal.size;
     this.#seen = { ids: new Set(), mark: this.#watermark };
-    this.#sweeper = setInterval(() => void this.sweep(), SWEEP_MS).unref();
+    this.#stopSweeping = repeat(SWEEP_MS, () => this.sweep());
   }
 
   /** Drops the outbox row of an event that is durable in the journal. */
@@ -138,7 +139,7 @@ export class Outbox {
   }
 
   async close(): Promise<void> {
-    clearInterval(this.#sweeper);
+    this.#stopSweeping();
     await this.#sweeping;
     await this.#drop();
   }

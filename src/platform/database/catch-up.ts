@@ -2,6 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../../core/errors.ts';
 import type { Log } from '../../core/log.ts';
+import { repeat } from '../../core/repeat.ts';
 import { DATABASE_WAIT_MS, StoreError } from './contract.ts';
 import type { FrontRows } from './rows-contract.ts';
 
@@ -12,7 +13,7 @@ const RETRY_MS = 250;
 export class CatchUp {
   readonly #rows: Pick<FrontRows, 'refresh'>;
   readonly #log: Pick<Log, 'error' | 'info'>;
-  readonly #idle = setInterval(() => this.run().catch(() => undefined), IDLE_MS).unref();
+  readonly #stopIdleRuns = repeat(IDLE_MS, () => this.run().catch(() => undefined));
   #isFailing = false;
   #isStopped = false;
 
@@ -57,7 +58,7 @@ export class CatchUp {
 
   stop(): void {
     this.#isStopped = true;
-    clearInterval(this.#idle);
+    this.#stopIdleRuns();
   }
 
   #report(error: StoreError | undefined): void {

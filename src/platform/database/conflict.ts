@@ -1,6 +1,6 @@
 /** Handles commits that lost to a concurrent change. Such a commit wrote nothing. */
 import { randomInt } from 'node:crypto';
-import { setTimeout as delay } from 'node:timers/promises';
+import { retry } from '../../core/retry.ts';
 import { StoreError } from './contract.ts';
 
 /** A node with a queue of changes to one row commits them without a gap, and wins each time until the queue is empty. */
@@ -18,18 +18,17 @@ export function ignoreConflict(error: unknown): void {
   if (!isConflict(error)) throw error;
 }
 
+/** The first retry is immediate, because a call holds its rows by then and others wait for it. */
+const pauseMs = (failures: number): number | undefined =>
+  failures > 1 ? randomInt(Math.min(failures * BACKOFF_MS, MAX_BACKOFF_MS)) : undefined;
+
 /**
  * Runs `attempt`, and after a conflict runs it again with random backoff. `attempt` MUST reread the rows that it
  * changes. Rejects with the last conflict after `MAX_ATTEMPTS`, or when `canRetry` returns false.
  */
-export async function retryConflicts<T>(attempt: () => Promise<T>, canRetry?: () => boolean): Promise<T> {
-  for (let attempts = 1; ; attempts++) {
-    try {
-      return await attempt();
-    } catch (error) {
-      if (!isConflict(error) || attempts === MAX_ATTEMPTS || canRetry?.() === false) throw error;
-    }
-    // The first retry is immediate, because a call holds its rows by then and others wait for it.
-    if (attempts > 1) await delay(randomInt(Math.min(attempts * BACKOFF_MS, MAX_BACKOFF_MS)));
-  }
-}
+export const retryConflicts = <T>(attempt: () => Promise<T>, canRetry?: () => boolean): Promise<T> =>
+  retry(attempt, {
+    isTransient: (error) => isConflict(error) && canRetry?.() !== false,
+    attempts: MAX_ATTEMPTS,
+    pauseMs,
+  });

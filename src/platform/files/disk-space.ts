@@ -6,6 +6,7 @@ import { randomUUID } from 'node:crypto';
 import { existsSync, readdirSync, rmdirSync, rmSync, statfsSync } from 'node:fs';
 import { open, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { repeat } from '../../core/repeat.ts';
 import { DataFolderError, hasMarkerFile } from './data-folder.ts';
 
 /** errno(3): no block or inode left, or a quota used up. Store and journal report `full`. */
@@ -137,7 +138,7 @@ export class DiskSpaceMonitor {
   readonly #folders: readonly MonitoredFolder[];
   readonly #options: Required<Omit<MonitorOptions, 'everyMs'>>;
   readonly #full = new Set<MonitoredFolder>();
-  readonly #timer: NodeJS.Timeout;
+  readonly #stopChecking: () => void;
   #checking = false;
   /** The last value passed to `onChange`. `#full` can differ, because `problem` adds to it between checks. */
   #wasFull = false;
@@ -151,7 +152,7 @@ export class DiskSpaceMonitor {
       disk: realDisk,
       ...options,
     };
-    this.#timer = setInterval(() => void this.check(), everyMs).unref();
+    this.#stopChecking = repeat(everyMs, () => this.check());
   }
 
   /** The problem that a health check reports. Undefined if no disk is full. */
@@ -162,7 +163,7 @@ export class DiskSpaceMonitor {
   }
 
   stop(): void {
-    clearInterval(this.#timer);
+    this.#stopChecking();
   }
 
   async check(): Promise<void> {

@@ -5,6 +5,7 @@
 
 import { type Clock, DAY_MS } from '../../core/clock.ts';
 import type { Log } from '../../core/log.ts';
+import { repeat } from '../../core/repeat.ts';
 import { coalesceRuns } from '../database/coalesce-runs.ts';
 import { ignoreConflict, retryConflicts } from '../database/conflict.ts';
 import type { Store } from '../database/contract.ts';
@@ -62,7 +63,7 @@ export class Election {
   #ending: Promise<void> | undefined;
   /** When the last successful heartbeat began, on the clock of `performance.now()`. */
   #renewed = Number.NEGATIVE_INFINITY;
-  #timer: NodeJS.Timeout | undefined;
+  #stopHeartbeat: (() => void) | undefined;
   #unwatch: (() => void) | undefined;
   #isFailing = false;
   #isStopped = false;
@@ -102,7 +103,7 @@ export class Election {
   /** Resolves after the first heartbeat, and rejects if it fails. */
   async start(): Promise<void> {
     await this.beat();
-    this.#timer = setInterval(() => this.#beatInBackground(), HEARTBEAT_MS).unref();
+    this.#stopHeartbeat = repeat(HEARTBEAT_MS, () => this.#beatInBackground());
     // A node deletes its row when it stops, so the lead can pass without waiting for the next heartbeat.
     this.#unwatch = this.#parts.rows.watch(nodeTable, (changes) => {
       if (hasDeletion(changes)) this.#beatInBackground();
@@ -113,7 +114,7 @@ export class Election {
   async stop(): Promise<void> {
     const { rows, node, log } = this.#parts;
     this.#isStopped = true;
-    clearInterval(this.#timer);
+    this.#stopHeartbeat?.();
     this.#unwatch?.();
     await this.beat();
     this.#endTerm('the node stops');

@@ -5,6 +5,8 @@
 
 import type { Clock } from '../../core/clock.ts';
 import type { Json } from '../../core/json.ts';
+import { repeat } from '../../core/repeat.ts';
+import { exponentialBackoff } from '../../core/retry.ts';
 import { errorOrigin, type Log } from '../../wire/process-log.ts';
 import type { JobStatus } from '../database/nodes.ts';
 import type { Rows, Stored } from '../database/rows-contract.ts';
@@ -54,9 +56,7 @@ export interface JobRunnerOptions {
 }
 
 const PAGE = 32;
-const RETRY_FIRST_MS = 1000;
-const RETRY_MAX_MS = 3_600_000;
-const retryAfter = (failures: number): number => Math.min(RETRY_FIRST_MS * 2 ** failures, RETRY_MAX_MS);
+const retryAfter = exponentialBackoff(1000, 3_600_000);
 
 /** Polls for due jobs and runs each under a lease. Failures are retried with exponential backoff of up to an hour. */
 export class JobRunner {
@@ -68,7 +68,7 @@ export class JobRunner {
   readonly #failing = new Map<string, string>();
   #doubt: ClockDoubt | undefined;
   #held: readonly string[] = [];
-  #timer: NodeJS.Timeout | undefined;
+  #stopPolling: (() => void) | undefined;
   #pass: Promise<void> | undefined;
   #stopped = false;
 
@@ -79,8 +79,7 @@ export class JobRunner {
   }
 
   start(): void {
-    this.#timer = setInterval(() => void this.poll(), this.#pollMs);
-    void this.poll();
+    this.#stopPolling = repeat(this.#pollMs, () => this.poll(), { startsNow: true, keepsAlive: true });
   }
 
   /** Starts the jobs that are due, up to the limit of concurrent ones. */
@@ -97,7 +96,7 @@ export class JobRunner {
   /** Aborts running handlers and waits for them. Unfinished jobs run again after the next start. */
   async stop(): Promise<void> {
     this.#stopped = true;
-    clearInterval(this.#timer);
+    this.#stopPolling?.();
     await this.#pass;
     for (const { lease } of this.#running.values()) lease.stop('the server stops');
     await this.idle();
@@ -183,11 +182,9 @@ export class JobRunner {
       if (!lease.signal.aborted) logFailure('job-not-begun')(error);
       return false;
     }
-    const renewal = setInterval(
-      () => void lease.hold().catch(logFailure('job-lease-not-renewed')),
-      this.#renewMs(),
+    const stopRenewing = repeat(this.#renewMs(), () =>
+      lease.hold().catch(logFailure('job-lease-not-renewed')),
     );
-    renewal.unref();
     try {
       await handler.run(lease.record, {
         cursor: lease.record.cursor,
@@ -195,12 +192,12 @@ export class JobRunner {
         signal: lease.signal,
         progress: (cursor) => lease.progress(cursor),
       });
-      clearInterval(renewal);
+      stopRenewing();
       await lease.done();
       this.#failing.delete(name);
       return true;
     } catch (error) {
-      clearInterval(renewal);
+      stopRenewing();
       // A job that was interrupted by a stop resumes at the next start, so that is not a failure.
       if (!(this.#stopped && lease.signal.aborted)) logFailure('job-failed')(error);
       if (!lease.signal.aborted) this.#failing.set(name, kind);
@@ -212,7 +209,7 @@ export class JobRunner {
   async #releaseOrRetry(lease: JobLease): Promise<void> {
     if (this.#stopped) await lease.release();
     else if (!lease.signal.aborted)
-      await lease.retry(this.#options.clock.now() + retryAfter(lease.record.failures));
+      await lease.retry(this.#options.clock.now() + retryAfter(lease.record.failures + 1));
   }
 
   #renewMs(): number {

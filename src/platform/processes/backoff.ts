@@ -1,3 +1,5 @@
+import { exponentialBackoff } from '../../core/retry.ts';
+
 /** How long to wait before a child process is restarted. */
 export interface BackoffOptions {
   /**
@@ -26,6 +28,6 @@ export class Backoff {
     if (livedMs >= stableMs) this.#quickDeaths = 0;
     const deaths = this.#quickDeaths;
     this.#quickDeaths += 1;
-    return deaths === 0 ? 0 : Math.min(capMs, firstMs * 2 ** (deaths - 1));
+    return deaths === 0 ? 0 : exponentialBackoff(firstMs, capMs)(deaths);
   }
 }

@@ -3,6 +3,8 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { messageOf } from '../../core/errors.ts';
 import { assertDefined } from '../../core/ids.ts';
+import { repeat } from '../../core/repeat.ts';
+import { PendingCalls } from '../../wire/pending-calls.ts';
 
 type Question = readonly [id: number, method: string, args: readonly unknown[]];
 /** An unknown id only reports progress. */
@@ -16,9 +18,8 @@ export class CallProcess {
   /** When the process last made progress, by `performance.now`. */
   lastProgress = 0;
   readonly #start: () => ChildProcess;
-  readonly #waiting = new Map<number, PromiseWithResolvers<unknown>>();
+  readonly #calls = new PendingCalls<unknown>();
   #child: ChildProcess | undefined;
-  #calls = 0;
   #busySince = 0;
 
   /** `settings` is the first message to the process. Arguments would be visible to all users of the machine. */
@@ -36,32 +37,29 @@ export class CallProcess {
 
   /** For how many milliseconds the process has had work without making progress. */
   get silentMs(): number {
-    return this.#waiting.size === 0 ? 0 : performance.now() - Math.max(this.lastProgress, this.#busySince);
+    return this.#calls.size === 0 ? 0 : performance.now() - Math.max(this.lastProgress, this.#busySince);
   }
 
   async call(method: string, args: readonly unknown[]): Promise<unknown> {
     this.#child ??= this.#spawn();
+    const child = this.#child;
     // A process in an uninterruptible system call outlives its kill. Replacing it would pile up such processes.
-    if (this.#child.killed) throw new Error('it does not respond');
-    if (this.#waiting.size === 0) this.#busySince = performance.now();
-    const waiting = Promise.withResolvers<unknown>();
-    this.#waiting.set(++this.#calls, waiting);
-    this.#child.send([this.#calls, method, args] satisfies Question);
-    return waiting.promise;
+    if (child.killed) throw new Error('it does not respond');
+    if (this.#calls.size === 0) this.#busySince = performance.now();
+    return this.#calls.start((id) => child.send([id, method, args] satisfies Question));
   }
 
   /** Kills the process, and rejects its calls. */
   kill(): void {
     this.#child?.kill('SIGKILL');
-    for (const { reject } of this.#waiting.values()) reject(new Error('it does not respond'));
-    this.#waiting.clear();
+    this.#calls.rejectAll(() => new Error('it does not respond'));
   }
 
   #spawn(): ChildProcess {
     const child = this.#start();
-    const timer = setInterval(() => this.silentMs > HUNG_MS && this.kill(), 1000).unref();
+    const stopWatching = repeat(1000, () => this.silentMs > HUNG_MS && this.kill());
     const ended = (): void => {
-      clearInterval(timer);
+      stopWatching();
       if (this.#child !== child) return;
       this.kill();
       this.#child = undefined;
@@ -72,9 +70,8 @@ export class CallProcess {
       .on('message', (message) => {
         const [id, value, failure, code] = message as Answer;
         this.lastProgress = performance.now();
-        if (failure === undefined) this.#waiting.get(id)?.resolve(value);
-        else this.#waiting.get(id)?.reject(Object.assign(new Error(failure), { code }));
-        this.#waiting.delete(id);
+        if (failure === undefined) this.#calls.take(id)?.resolve(value);
+        else this.#calls.take(id)?.reject(Object.assign(new Error(failure), { code }));
       });
   }
 }

@@ -4,6 +4,7 @@
  * like a hang.
  */
 import { readFileSync } from 'node:fs';
+import { repeat } from '../../core/repeat.ts';
 import type { Log } from '../../wire/process-log.ts';
 
 export interface LivenessTimes {
@@ -39,7 +40,7 @@ const BUSY_TICKS = 5;
 export class Liveness {
   readonly #parts: LivenessParts;
   readonly #times: LivenessTimes;
-  #timer: NodeJS.Timeout | undefined;
+  #stopTicking: (() => void) | undefined;
   #asked = false;
   #unanswered = 0;
   #silent = 0;
@@ -53,7 +54,7 @@ export class Liveness {
   /** Starts the checks. To be called when the child is started. */
   watch(): void {
     this.stop();
-    this.#timer = setInterval(() => this.#tick(), this.#times.everyMs).unref();
+    this.#stopTicking = repeat(this.#times.everyMs, () => this.#tick());
   }
 
   answered(): void {
@@ -63,7 +64,7 @@ export class Liveness {
   }
 
   stop(): void {
-    clearInterval(this.#timer);
+    this.#stopTicking?.();
     this.#asked = false;
     this.#unanswered = 0;
     this.#silent = 0;

@@ -5,6 +5,7 @@
  */
 
 import { EarlierFormError } from '../../core/earlier-form.ts';
+import { repeat } from '../../core/repeat.ts';
 import { TaskQueue } from '../../core/task-queue.ts';
 import type { Lane } from '../../engine/protocol/ipc.ts';
 import { type Engine, EngineError, type ReplyOf } from '../../engine/protocol/messages.ts';
@@ -86,7 +87,7 @@ export class Domain {
   #rows: Rows | undefined;
   #recorded: RecordedStates | undefined;
   readonly #changes = new TaskQueue();
-  #scanTimer: NodeJS.Timeout | undefined;
+  #stopSavingScans: (() => void) | undefined;
 
   constructor(parts: DomainParts) {
     this.#parts = parts;
@@ -127,7 +128,7 @@ export class Domain {
     if (restored) await this.revokeSessions();
     await this.#saveScan();
     await this.#saveEpoch();
-    this.#scanTimer = setInterval(() => void this.#saveScanIfDue(), SCAN_POLL_MS).unref();
+    this.#stopSavingScans = repeat(SCAN_POLL_MS, () => this.#saveScanIfDue());
   }
 
   /** The state is not a deciding row, so only its epoch shows a change that the feed hides. Calls fail until it is loaded. */
@@ -217,7 +218,7 @@ export class Domain {
   }
 
   async stop(): Promise<void> {
-    clearInterval(this.#scanTimer);
+    this.#stopSavingScans?.();
     await this.#changes.idle();
   }
 

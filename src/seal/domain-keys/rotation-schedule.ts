@@ -1,5 +1,6 @@
 /** Starts a rotation when the domain key reaches its maximum age, or when an earlier rotation left old keys behind. */
 import { DAY_MS } from '../../core/clock.ts';
+import { repeat } from '../../core/repeat.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { commitWithEvent, type EventParts, encodeServerEvent } from '../../platform/service/server-event.ts';
 import { errorOrigin, type Log } from '../../wire/process-log.ts';
@@ -28,9 +29,7 @@ export function startRotationSchedule(parts: ScheduleParts): () => void {
       parts.log('domain-rotation-not-begun', errorOrigin(error)),
     );
   };
-  const timer = setInterval(checkNow, CHECK_MS).unref();
-  checkNow();
-  return () => clearInterval(timer);
+  return repeat(CHECK_MS, checkNow, { startsNow: true });
 }
 
 /** Schedules a rotation if one is needed and none is running. Returns whether it did. */

@@ -7,6 +7,7 @@ import { messageOf, ServiceError } from '../../core/errors.ts';
 import { assertDefined } from '../../core/ids.ts';
 import { deriveBlocks } from '../../core/kdf.ts';
 import { takeRandom } from '../../core/random-pool.ts';
+import { exponentialBackoff } from '../../core/retry.ts';
 import { coalesceRuns } from '../../platform/database/coalesce-runs.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
 import type { Term } from '../../platform/database/leader.ts';
@@ -32,14 +33,15 @@ import {
 export const SALT_SIZE = 32;
 /** At 16 connections each, one account can take a quarter of those that the volume host accepts. */
 const MAX_ATTACHMENTS = 128;
-const RETRY_MS = { first: 1000, max: 60_000 } as const;
+const RETRY_MS = 1000;
+const pauseAfter = exponentialBackoff(RETRY_MS, 60_000);
 
 export class Attachments {
   readonly #platform: Platform;
   readonly #failures = new Map<string, string>();
   /** The slot of each AttachVolume that is running. */
   readonly #reserved = new Set<string>();
-  #retryMs: number = RETRY_MS.first;
+  #incompleteRuns = 0;
   #timer: NodeJS.Timeout | undefined;
   #term: Term | undefined;
 
@@ -138,7 +140,7 @@ export class Attachments {
 
   /** Commits a change and completes it. If that fails or the server stops, a job completes it and reports errors. */
   async commitAndSettle(call: ServiceCall, volume: Named, change: RowsChange): Promise<void> {
-    await call.commit(joinChanges(change, scheduleFor('settle-volume', volume, call.time + RETRY_MS.first)));
+    await call.commit(joinChanges(change, scheduleFor('settle-volume', volume, call.time + RETRY_MS)));
     await this.settle(volume).catch(() => undefined);
   }
 
@@ -188,8 +190,8 @@ export class Attachments {
         if (!term.signal.aborted) this.#platform.log.warn('attached volumes could not be checked', { error });
         return false;
       });
-    if (!isComplete) this.#timer = setTimeout(this.reconcile, this.#retryMs).unref();
-    this.#retryMs = isComplete ? RETRY_MS.first : Math.min(2 * this.#retryMs, RETRY_MS.max);
+    this.#incompleteRuns = isComplete ? 0 : this.#incompleteRuns + 1;
+    if (!isComplete) this.#timer = setTimeout(this.reconcile, pauseAfter(this.#incompleteRuns)).unref();
   });
 
   async #compare(term: Term): Promise<boolean> {

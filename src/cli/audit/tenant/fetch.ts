@@ -1,7 +1,7 @@
 /** Collects a tenant's evidence from a server, which may be hostile. It holds two pages at a time, and verifies nothing. */
 import { randomUUID } from 'node:crypto';
-import { setTimeout as sleep } from 'node:timers/promises';
 import Type from 'typebox';
+import { retry } from '../../../core/retry.ts';
 import * as model from '../../../core/shapes/lockholm.ts';
 import type { InputOf, NameIn } from '../../../core/shapes/operation-model.ts';
 import { parseCheckpoint } from '../../../core/tlog/checkpoint.ts';
@@ -99,16 +99,17 @@ async function call<N extends NameIn<typeof model>>(
   name: N,
   input: InputOf<typeof model, N>,
 ) {
-  for (let attempt = 0; ; attempt += 1) {
-    try {
-      return await client.call(model, name, input);
-    } catch (error) {
-      if (!(error instanceof Failure))
-        throw new TlogError('malformed', `the server’s reply to ${name} is malformed`);
-      const code = error instanceof ApiFailure ? error.code : '';
-      if (code === 'LogDamagedException') throw new TlogError('mismatch', error.message.replace(/\.$/, ''));
-      if (code !== 'ThrottlingException' || attempt >= RETRY_MS.length) throw error;
-      await sleep(RETRY_MS[attempt]);
-    }
+  try {
+    return await retry(() => client.call(model, name, input), {
+      isTransient: (error) => error instanceof ApiFailure && error.code === 'ThrottlingException',
+      attempts: RETRY_MS.length + 1,
+      pauseMs: (failures) => RETRY_MS[failures - 1],
+    });
+  } catch (error) {
+    if (!(error instanceof Failure))
+      throw new TlogError('malformed', `the server’s reply to ${name} is malformed`);
+    if (error instanceof ApiFailure && error.code === 'LogDamagedException')
+      throw new TlogError('mismatch', error.message.replace(/\.$/, ''));
+    throw error;
   }
 }

@@ -1,5 +1,6 @@
 /** Sends heartbeats during a long operation, because many clients time out after a few seconds of silence. */
 import type { ServerResponse } from 'node:http';
+import { repeat } from '../../../core/repeat.ts';
 import type { Request } from '../pipeline.ts';
 import type { Reply } from '../protocol.ts';
 import { answerBody, answerHeaders } from './answer-head.ts';
@@ -13,7 +14,7 @@ const WHITESPACE = `${' '.repeat(15)}\n`;
 export class LongOperation {
   readonly #request: Request;
   readonly #response: ServerResponse;
-  readonly #timer: NodeJS.Timeout | undefined;
+  readonly #stopHeartbeat: (() => void) | undefined;
   /** The start of the body, once it is sent. */
   #sent: string | undefined;
   #hasEnded = false;
@@ -28,8 +29,8 @@ export class LongOperation {
     this.#request = request;
     this.#response = response;
     if (request.route.opening !== undefined)
-      this.#timer = setInterval(() => this.#sendHeartbeat(isLast), earlyAnswerMs).unref();
-    else if (heartbeatMs > 0) this.#timer = setInterval(() => this.#sendProcessing(), heartbeatMs).unref();
+      this.#stopHeartbeat = repeat(earlyAnswerMs, () => this.#sendHeartbeat(isLast));
+    else if (heartbeatMs > 0) this.#stopHeartbeat = repeat(heartbeatMs, () => this.#sendProcessing());
   }
 
   /**
@@ -38,7 +39,7 @@ export class LongOperation {
    */
   end(reply: Reply): boolean {
     this.#hasEnded = true;
-    clearInterval(this.#timer);
+    this.#stopHeartbeat?.();
     const opening = this.#sent;
     if (opening === undefined) return false;
     const { text } = answerBody(reply, this.#request);

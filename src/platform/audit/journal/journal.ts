@@ -5,6 +5,7 @@
 import { mkdir } from 'node:fs/promises';
 import { setImmediate as turn } from 'node:timers/promises';
 import { type Clock, DAY_MS, systemClock } from '../../../core/clock.ts';
+import { repeat } from '../../../core/repeat.ts';
 import {
   type AccountRange,
   type AccountStep,
@@ -115,7 +116,7 @@ export class FileJournal implements ServerJournal {
   readonly #listeners = new Set<(entry: JournalEntry) => void>();
   #lastEvent: EncodedEvent | undefined;
   readonly #lastTimeFound: number;
-  readonly #expiry: NodeJS.Timeout;
+  readonly #stopExpiring: () => void;
   /** Bytes of a torn write that were truncated when the journal was opened. */
   readonly torn: Sizes;
   /** Called with each durable write. The concatenated leaf hashes are valid only during the call. */
@@ -129,7 +130,7 @@ export class FileJournal implements ServerJournal {
     this.#writer = writer;
     this.#lastTimeFound = recovered.last?.lastTime || (recovered.closed.at(-1)?.lastTime ?? 0);
     this.torn = recovered.last?.torn ?? { log: 0, bodies: 0 };
-    this.#expiry = setInterval(() => void this.#expire(), HOUR_MS).unref();
+    this.#stopExpiring = repeat(HOUR_MS, () => this.#expire());
   }
 
   /** Rejects with RangeError for an event that the format cannot hold, else with JournalError. */
@@ -231,7 +232,7 @@ export class FileJournal implements ServerJournal {
 
   async close(): Promise<void> {
     this.#closing = true;
-    clearInterval(this.#expiry);
+    this.#stopExpiring();
     await this.#work;
     await (this.#failure === undefined ? this.#writer.finish() : this.#writer.close());
   }

@@ -3,6 +3,7 @@
  * ready may get no more calls, so it would not notice otherwise that the journal can be written again.
  */
 import type { Clock } from '../../../core/clock.ts';
+import { repeat } from '../../../core/repeat.ts';
 import type { EncodedEvent, EventFacts, ServerJournal } from '../contract.ts';
 import { type EventAccount, lockholmEvent } from '../lockholm-event.ts';
 
@@ -32,10 +33,9 @@ export function retryWhileFull({ journal, encodeEvent, home, clock, everyMs }: R
     }
     isTrying = false;
   };
-  const timer = setInterval(() => {
+  return repeat(everyMs ?? EVERY_MS, () => {
     if (isTrying) return;
     if (journal.isShared ? journal.failure : journal.failure?.code === 'full') void attempt();
     else since = undefined;
-  }, everyMs ?? EVERY_MS).unref();
-  return () => clearInterval(timer);
+  });
 }

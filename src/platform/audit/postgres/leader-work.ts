@@ -1,6 +1,5 @@
 /** The leader's work for the journal: numbering, the derived rows, the sessions of dead nodes, and retention. */
-import { setTimeout as delay } from 'node:timers/promises';
-import { messageOf } from '../../../core/errors.ts';
+import { repeatSerially } from '../../../core/repeat.ts';
 import type { LeaderWork } from '../../database/leader.ts';
 import type { SharedDeclarationEntries } from '../declaration-entries.ts';
 import type { OpenSession } from '../views/counters.ts';
@@ -45,8 +44,8 @@ export const journalWork =
       await journal.expire(days, needed);
     };
     // Numbering has a loop of its own, because rebuilding the rows can take long.
-    const numbering = repeat(parts, signal, journal.catchUp);
-    const deriving = repeat(parts, signal, async (tick) => {
+    const numbering = repeatSerially(parts, signal, journal.catchUp);
+    const deriving = repeatSerially(parts, signal, async (tick) => {
       const missingEntries = await writer.advance();
       if (missingEntries > 0) await parts.recordMissing(missingEntries);
       if (tick % DEAD_AFTER === 0) await closeDeadSessions(writer.openSessions);
@@ -54,23 +53,3 @@ export const journalWork =
     });
     return () => Promise.all([numbering, deriving]);
   };
-
-/** Runs `work` until the signal aborts. A failure is reported once, until the work succeeds or fails in another way. */
-export async function repeat(
-  { tickMs, report }: Pick<LeaderWorkParts, 'tickMs' | 'report'>,
-  signal: AbortSignal,
-  work: (tick: number) => Promise<void>,
-): Promise<void> {
-  let reported = '';
-  for (let tick = 0; !signal.aborted; tick += 1) {
-    try {
-      await work(tick);
-      reported = '';
-    } catch (error) {
-      if (!signal.aborted && messageOf(error) !== reported)
-        report(new Error(messageOf(error), { cause: error }));
-      reported = messageOf(error);
-    }
-    await delay(tickMs, undefined, { signal, ref: false }).catch(() => undefined);
-  }
-}

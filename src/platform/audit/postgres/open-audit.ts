@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto';
 import type { Clock } from '../../../core/clock.ts';
 import { assertDefined } from '../../../core/ids.ts';
 import type { JsonObject } from '../../../core/json.ts';
+import { repeatSerially } from '../../../core/repeat.ts';
 import type { Store } from '../../database/contract.ts';
 import type { Leader } from '../../database/leader.ts';
 import type { RowAuthenticator, Rows } from '../../database/rows-contract.ts';
@@ -18,7 +19,7 @@ import { searchRefusals } from '../views/refusals.ts';
 import { ViewsReader } from '../views/shared-views.ts';
 import { ViewRows } from '../views/view-rows.ts';
 import type { PostgresJournal } from './journal.ts';
-import { journalWork, repeat } from './leader-work.ts';
+import { journalWork } from './leader-work.ts';
 
 export interface SharedAuditOptions {
   readonly journal: PostgresJournal;
@@ -96,7 +97,7 @@ export function openSharedAudit(options: SharedAuditOptions): Audit<PostgresJour
       await begin();
       stopping.defer(retryWhileFull(options));
       const checks = stopping.adopt(new AbortController(), (running) => running.abort());
-      void repeat({ tickMs: CHECK_EVERY * tickMs, report }, checks.signal, journal.catchUp);
+      void repeatSerially({ tickMs: CHECK_EVERY * tickMs, report }, checks.signal, journal.catchUp);
       return { appended: 0, dropped: 0, closedSessions: [] };
     },
     async openDeclarations(rows) {

@@ -6,6 +6,7 @@
 
 import { type Clock, systemClock } from '../../../core/clock.ts';
 import type { JsonObject } from '../../../core/json.ts';
+import { repeat } from '../../../core/repeat.ts';
 import { TlogError } from '../../../core/tlog/merkle.ts';
 import { isOwnerCopy, type JournalEntry, type ServerJournal } from '../contract.ts';
 import { type EntryFacts, entryFacts, entryTime, isLostEntry, leafHash } from '../entry.ts';
@@ -157,7 +158,7 @@ export class JournalViews {
   #isCaughtUp = false;
   #isClosed = false;
   #writing: Promise<void> | undefined;
-  readonly #timer: NodeJS.Timeout | undefined;
+  readonly #stopWriting: (() => void) | undefined;
 
   constructor(parts: JournalViewsParts, position: Position, row?: JsonObject) {
     const { journal, node } = parts;
@@ -181,7 +182,7 @@ export class JournalViews {
     this.missingEntries = Math.max(0, position.index - journal.size);
     this.#applied = position.index;
     if (parts.role !== 'reader') parts.rows.onUnauthentic = (id) => this.#requestRebuild(id);
-    if (parts.role === undefined) this.#timer = setInterval(() => void this.write(), WRITE_MS).unref();
+    if (parts.role === undefined) this.#stopWriting = repeat(WRITE_MS, () => this.write());
   }
 
   /** Applies the entries after the stored position, or all entries without one. It MUST be called once, first. */
@@ -284,7 +285,7 @@ export class JournalViews {
   async close(): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    clearInterval(this.#timer);
+    this.#stopWriting?.();
     await this.#writing;
     await this.write();
   }

@@ -1,4 +1,6 @@
 /** PostgreSQL does not report its free space, so it is estimated from the size that the operator has declared. */
+
+import { repeat } from '../../../core/repeat.ts';
 import type { FreeSpace } from '../../files/disk-space.ts';
 import type { Queryable } from './database.ts';
 
@@ -7,7 +9,7 @@ const MEASURE_MS = 5000;
 export class DatabaseSpace {
   readonly #database: Queryable;
   readonly #capacity: () => number;
-  readonly #timer = setInterval(() => void this.#measure(), MEASURE_MS).unref();
+  readonly #stopMeasuring = repeat(MEASURE_MS, () => this.#measure());
   #used = 0;
 
   /** `capacity` returns bytes, or 0 if they are not known. */
@@ -24,7 +26,7 @@ export class DatabaseSpace {
   }
 
   [Symbol.dispose](): void {
-    clearInterval(this.#timer);
+    this.#stopMeasuring();
   }
 
   async #measure(): Promise<void> {

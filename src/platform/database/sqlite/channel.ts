@@ -3,29 +3,22 @@
  * and every later call rejects with `unavailable`.
  */
 import type { Worker } from 'node:worker_threads';
+import { PendingCalls } from '../../../wire/pending-calls.ts';
 import { StoreError } from '../contract.ts';
 import { OPENED, type OperationName, type Operations, type Reply, type Request } from './messages.ts';
-
-interface Waiting {
-  readonly resolve: (value: never) => void;
-  readonly reject: (error: StoreError) => void;
-}
 
 /** Matches the worker's replies to calls by sequence number, and rejects failed calls with StoreError. */
 export class Channel {
   readonly #worker: Worker;
-  readonly #waiting = new Map<number, Waiting>();
+  readonly #calls = new PendingCalls<unknown>();
+  readonly #opening = Promise.withResolvers<unknown>();
   #queue: Request[] = [];
-  #seq = OPENED;
   #ended: StoreError | undefined;
   /** Resolves when the worker has opened the store. */
-  readonly opened: Promise<void>;
+  readonly opened = this.#opening.promise;
 
   constructor(worker: Worker) {
     this.#worker = worker;
-    this.opened = new Promise((resolve, reject) => {
-      this.#waiting.set(OPENED, { resolve, reject });
-    });
     worker.on('message', (replies: readonly Reply[]) => {
       for (const reply of replies) this.#settle(reply);
     });
@@ -41,19 +34,17 @@ export class Channel {
     args: Operations[Name]['args'],
   ): Promise<Operations[Name]['result']> {
     if (this.#ended) return Promise.reject(this.#ended);
-    this.#seq += 1;
-    const seq = this.#seq;
     if (this.#queue.length === 0) setImmediate(() => this.#flush());
-    this.#queue.push({ seq, op, ...args } as unknown as Request);
-    return new Promise((resolve, reject) => this.#waiting.set(seq, { resolve, reject }));
+    const enqueue = (seq: number) => this.#queue.push({ seq, op, ...args } as unknown as Request);
+    return this.#calls.start(enqueue) as Promise<Operations[Name]['result']>;
   }
 
   /** Rejects all pending calls, and stops the worker. */
   end(why: string): void {
     this.#ended ??= new StoreError('unavailable', why);
-    const waiting = [...this.#waiting.values()];
-    this.#waiting.clear();
-    for (const { reject } of waiting) reject(this.#ended);
+    const ended = this.#ended;
+    this.#opening.reject(ended);
+    this.#calls.rejectAll(() => ended);
     void this.#worker.terminate();
   }
 
@@ -64,10 +55,8 @@ export class Channel {
   }
 
   #settle(reply: Reply): void {
-    const waiting = this.#waiting.get(reply.seq);
-    if (!waiting) return;
-    this.#waiting.delete(reply.seq);
-    if ('failure' in reply) waiting.reject(new StoreError(reply.failure.code, reply.failure.message));
-    else waiting.resolve(reply.value as never);
+    const call = reply.seq === OPENED ? this.#opening : this.#calls.take(reply.seq);
+    if ('failure' in reply) call?.reject(new StoreError(reply.failure.code, reply.failure.message));
+    else call?.resolve(reply.value);
   }
 }

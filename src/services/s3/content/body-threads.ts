@@ -6,6 +6,7 @@ import { availableParallelism } from 'node:os';
 import { Worker } from 'node:worker_threads';
 import { assertDefined } from '../../../core/ids.ts';
 import { programFile } from '../../../core/program-file.ts';
+import { PendingCalls } from '../../../wire/pending-calls.ts';
 import { release } from '../envelope/release.ts';
 import type { Sink } from '../envelope/sealed-bytes.ts';
 import { type BodyWriter, type BodyWriterOptions, createBodyWriter } from './body-writer.ts';
@@ -37,9 +38,10 @@ export type BodyRequest = { readonly id: number } & (
   | { readonly do: 'abort' }
 );
 
-/** There is one reply to each request, in the same order. */
+/** There is one reply to each request. */
 export interface BodyReply {
-  readonly id: number;
+  /** The number that was sent with the request. */
+  readonly call: number;
   readonly digests?: BodyDigests;
   readonly gmac?: string;
   /** The next bytes for the sink of a body without a path. */
@@ -80,15 +82,11 @@ export class BodyThreads {
   }
 }
 
-interface Waiting {
-  readonly resolve: (reply: BodyReply) => void;
-  readonly reject: (error: Error) => void;
-}
-
 class BodyThread {
   readonly #worker: Worker;
-  /** The requests of each body that have no reply yet. */
-  readonly #waiting = new Map<number, Waiting[]>();
+  readonly #calls = new PendingCalls<BodyReply>();
+  /** The ids of the open bodies. */
+  readonly #bodies = new Set<number>();
   readonly #memories: SharedArrayBuffer[] = [];
   #lastId = 0;
   ended = false;
@@ -106,25 +104,24 @@ class BodyThread {
   }
 
   get bodies(): number {
-    return this.#waiting.size;
+    return this.#bodies.size;
   }
 
   open(): { readonly id: number; readonly memory: SharedArrayBuffer } {
     this.#lastId += 1;
-    this.#waiting.set(this.#lastId, []);
+    this.#bodies.add(this.#lastId);
     return { id: this.#lastId, memory: this.#memories.pop() ?? new SharedArrayBuffer(SLOTS * SLOT_SIZE) };
   }
 
   call(request: BodyRequest): Promise<BodyReply> {
-    const waiting = this.#waiting.get(request.id);
-    if (waiting === undefined) return Promise.reject(new Error('the thread that writes bodies ended'));
-    this.#worker.postMessage(request);
-    return new Promise((resolve, reject) => waiting.push({ resolve, reject }));
+    if (!this.#bodies.has(request.id))
+      return Promise.reject(new Error('the thread that writes bodies ended'));
+    return this.#calls.start((call) => this.#worker.postMessage([call, request]));
   }
 
   release(id: number, memory: SharedArrayBuffer): void {
     // A body may be aborted after it has finished, and its memory MUST NOT enter the pool twice.
-    if (this.#waiting.delete(id)) this.#memories.push(memory);
+    if (this.#bodies.delete(id)) this.#memories.push(memory);
   }
 
   async close(): Promise<void> {
@@ -132,16 +129,15 @@ class BodyThread {
   }
 
   #settle(reply: BodyReply): void {
-    const waiting = this.#waiting.get(reply.id)?.shift();
+    const waiting = this.#calls.take(reply.call);
     if (reply.failure === undefined) waiting?.resolve(reply);
     else waiting?.reject(Object.assign(new Error(reply.failure.message), { code: reply.failure.code }));
   }
 
   #end(error: Error): void {
     this.ended = true;
-    const waiting = [...this.#waiting.values()].flat();
-    this.#waiting.clear();
-    for (const { reject } of waiting) reject(error);
+    this.#bodies.clear();
+    this.#calls.rejectAll(() => error);
   }
 }
 

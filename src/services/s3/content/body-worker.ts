@@ -18,16 +18,15 @@ interface Body {
 const port = assertDefined(parentPort ?? undefined, 'parentPort');
 const bodies = new Map<number, Body>();
 
-port.on('message', (request: BodyRequest) => {
-  const { id } = request;
+port.on('message', ([call, request]: readonly [number, BodyRequest]) => {
   perform(request).then(
-    (values) => port.postMessage({ id, ...values } satisfies BodyReply, values.sealed ?? []),
+    (values) => port.postMessage({ call, ...values } satisfies BodyReply, values.sealed ?? []),
     ({ message, code }: NodeJS.ErrnoException) =>
-      port.postMessage({ id, failure: { message, code } } satisfies BodyReply),
+      port.postMessage({ call, failure: { message, code } } satisfies BodyReply),
   );
 });
 
-async function perform(request: BodyRequest): Promise<Omit<BodyReply, 'id'>> {
+async function perform(request: BodyRequest): Promise<Omit<BodyReply, 'call'>> {
   if (request.do === 'create') {
     const sealed: ArrayBuffer[] = [];
     const sink = request.path === undefined ? collectInto(sealed) : new FileSink(request.path);
@@ -47,7 +46,7 @@ async function perform(request: BodyRequest): Promise<Omit<BodyReply, 'id'>> {
 async function performNext(
   request: Exclude<BodyRequest, { do: 'create' | 'abort' }>,
   body: Body,
-): Promise<Omit<BodyReply, 'id'>> {
+): Promise<Omit<BodyReply, 'call'>> {
   const { writer, sealed } = body;
   switch (request.do) {
     case 'write':
@@ -62,7 +61,7 @@ async function performNext(
   }
 }
 
-async function abort(id: number, { last, writer }: Body): Promise<Omit<BodyReply, 'id'>> {
+async function abort(id: number, { last, writer }: Body): Promise<Omit<BodyReply, 'call'>> {
   bodies.delete(id);
   await last.catch(() => undefined);
   await writer.abort();

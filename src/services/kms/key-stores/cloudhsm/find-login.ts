@@ -1,5 +1,6 @@
 /** Logs in with a stored password of a key store, to any HSM of its cluster. */
-import { setTimeout as wait } from 'node:timers/promises';
+
+import { retry } from '../../../../core/retry.ts';
 import { HsmError } from '../../../../hsm/protocol/errors.ts';
 import type { HsmClusters, HsmMember } from '../../hsm-clusters.ts';
 import type { CredentialName, KeyStoreRecord } from '../../key-store.ts';
@@ -96,14 +97,9 @@ async function logInIfRight(
   }
 }
 
-async function logInAlone(connection: Login['connection'], password: string, alone: boolean): Promise<Login> {
-  for (let tries = 1; ; tries++) {
-    try {
-      return await logIn(connection, password, alone);
-    } catch (error) {
-      const elsewhere = error instanceof HsmError && error.code === 'user-logged-in';
-      if (!elsewhere || tries === ALONE_TRIES) throw error;
-      await wait(ALONE_MS);
-    }
-  }
-}
+const logInAlone = (connection: Login['connection'], password: string, alone: boolean): Promise<Login> =>
+  retry(() => logIn(connection, password, alone), {
+    isTransient: (error) => error instanceof HsmError && error.code === 'user-logged-in',
+    attempts: ALONE_TRIES,
+    pauseMs: ALONE_MS,
+  });

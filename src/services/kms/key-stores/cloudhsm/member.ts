@@ -1,11 +1,12 @@
 /** The connection of a key store to one HSM of its cluster. A lost connection is retried, with exponential backoff. */
+
+import { exponentialBackoff } from '../../../../core/retry.ts';
 import { HsmError } from '../../../../hsm/protocol/errors.ts';
 import type { HsmMember } from '../../hsm-clusters.ts';
 import { isRefusal } from './failures.ts';
 import { connectToHsm, type Login, logIn, type Trusted } from './login.ts';
 
-const MIN_BACKOFF_MS = 100;
-const MAX_BACKOFF_MS = 1_000;
+const pauseAfter = exponentialBackoff(100, 1_000);
 /** The pause after a refusal is long: a retry rarely helps, and wrong passwords count against this server's address. */
 const REFUSED_MS = 60_000;
 const MAX_REFUSALS = 2;
@@ -87,7 +88,7 @@ export class Member {
 
   #failed(error: HsmError): void {
     const refused = isRefusal(error);
-    const pause = refused ? REFUSED_MS : Math.min(MIN_BACKOFF_MS * 2 ** this.#failures, MAX_BACKOFF_MS);
+    const pause = refused ? REFUSED_MS : pauseAfter(this.#failures + 1);
     this.#failures += 1;
     if (refused) this.#refusals += 1;
     this.#notBefore = performance.now() + pause;

@@ -3,6 +3,7 @@
  * that HSM exits, locks or hangs meanwhile, the call is retried on another.
  */
 import { setTimeout as wait } from 'node:timers/promises';
+import { repeat } from '../../../../core/repeat.ts';
 import { unlockCommand } from '../../../../hsm/client/address.ts';
 import type { HsmAddress } from '../../../../hsm/client/connection.ts';
 import { HsmError, type HsmErrorCode } from '../../../../hsm/protocol/errors.ts';
@@ -44,7 +45,7 @@ const temporary: readonly HsmErrorCode[] = [
 export class StorePool {
   readonly #parts: PoolParts;
   readonly #members = new Map<string, Member>();
-  readonly #timer: NodeJS.Timeout;
+  readonly #stopRefreshing: () => void;
   #open: readonly Login[] = [];
   #changed = Promise.withResolvers<void>();
   #locked: readonly HsmAddress[] = [];
@@ -55,8 +56,7 @@ export class StorePool {
 
   constructor(parts: PoolParts) {
     this.#parts = parts;
-    this.#timer = setInterval(() => void this.#refresh(), REFRESH_MS).unref();
-    void this.#refresh();
+    this.#stopRefreshing = repeat(REFRESH_MS, () => this.#refresh(), { startsNow: true });
   }
 
   get store(): KeyStoreRecord {
@@ -100,7 +100,7 @@ export class StorePool {
 
   close(): void {
     this.#closed = true;
-    clearInterval(this.#timer);
+    this.#stopRefreshing();
     for (const member of this.#members.values()) member.close();
     this.#members.clear();
     this.#updateLogins();

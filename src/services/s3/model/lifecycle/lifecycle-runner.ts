@@ -4,6 +4,7 @@
  */
 
 import { type Clock, DAY_MS } from '../../../../core/clock.ts';
+import { repeat } from '../../../../core/repeat.ts';
 import { TimeSlice } from '../../../../core/time-slice.ts';
 import { isConflict, retryConflicts } from '../../../../platform/database/conflict.ts';
 import type { RowsChange, Stored } from '../../../../platform/database/rows-contract.ts';
@@ -61,9 +62,7 @@ const EVERY_MS = 3_600_000;
 export function startLifecycleRunner(parts: LifecycleParts): () => void {
   const done = new Map<string, string>();
   const run = (): void => parts.s3.reclaimer.runInBackground(() => runLifecycles(parts, done));
-  const timer = setInterval(run, EVERY_MS).unref();
-  run();
-  return () => clearInterval(timer);
+  return repeat(EVERY_MS, run, { startsNow: true });
 }
 
 /**

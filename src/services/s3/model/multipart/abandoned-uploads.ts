@@ -4,6 +4,7 @@
  */
 
 import { type Clock, DAY_MS } from '../../../../core/clock.ts';
+import { repeat } from '../../../../core/repeat.ts';
 import { isConflict } from '../../../../platform/database/conflict.ts';
 import type { RowsChange } from '../../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../../platform/database/scan-all.ts';
@@ -29,9 +30,7 @@ const EVERY_MS = 3_600_000;
 /** Calls `removeAbandoned` now and every hour. Returns a function that stops the timer. */
 export function startUploadExpiry(parts: AbandonedParts): () => void {
   const checkNow = (): void => parts.reclaimer.runInBackground(() => removeAbandoned(parts));
-  const timer = setInterval(checkNow, EVERY_MS).unref();
-  checkNow();
-  return () => clearInterval(timer);
+  return repeat(EVERY_MS, checkNow, { startsNow: true });
 }
 
 /** Removes uploads that are at least `days` days old. It does nothing while the clock may be wrong. */

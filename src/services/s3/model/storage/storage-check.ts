@@ -3,6 +3,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Call } from '../../../../core/call.ts';
 import { messageOf } from '../../../../core/errors.ts';
+import { retry } from '../../../../core/retry.ts';
 import { EngineError } from '../../../../engine/protocol/messages.ts';
 import { BucketError } from '../../../../platform/bucket/errors.ts';
 import { scanAll } from '../../../../platform/database/scan-all.ts';
@@ -129,15 +130,12 @@ export class StorageCheck {
   }
 
   /** Runs the work, and retries while the engine is restarting. */
-  async #withEngine<T>(work: () => Promise<T>): Promise<T> {
-    for (;;)
-      try {
-        return await work();
-      } catch (error) {
-        if (!(error instanceof EngineError && error.code === 'unavailable')) throw error;
-        await wait(RETRY_MS);
-        this.#s3.reclaimer.checkOpen();
-      }
+  #withEngine<T>(work: () => Promise<T>): Promise<T> {
+    return retry(work, {
+      isTransient: (error) => error instanceof EngineError && error.code === 'unavailable',
+      pauseMs: RETRY_MS,
+      beforeRetry: () => this.#s3.reclaimer.checkOpen(),
+    });
   }
 }
 
