@@ -91,7 +91,17 @@ test('an empty path, as from an unset variable, is refused instead of meaning th
   await fails(2, empty, 'backup', 'create', '');
   await fails(2, empty, 'backup', 'verify', '');
   await fails(2, empty, 'backup', 'restore', '', '--data', folder);
-  await fails(2, empty, 'backup', 'restore', folder, '--data', join(folder, 'new'), '--objects', '');
+  await fails(
+    2,
+    /is invalid.*Give s3:/,
+    'backup',
+    'restore',
+    folder,
+    '--data',
+    join(folder, 'new'),
+    '--objects',
+    '',
+  );
   await fails(2, empty, 'account', 'create', '--profile-file', '');
 });
 

@@ -1,6 +1,6 @@
 /** The options of a restore that say where the content of objects goes. They are named like the server's settings. */
 import { resolve } from 'node:path';
-import type { Command } from 'commander';
+import { type Command, InvalidArgumentError } from 'commander';
 import { messageOf } from '../../core/errors.ts';
 import {
   type BucketSettings,
@@ -20,9 +20,18 @@ export interface ObjectOptions {
   readonly objectsCredentials?: string;
 }
 
+function requireBucketUrl(given: string): string {
+  if (!isBucketUrl(given)) throw new InvalidArgumentError('Give s3://BUCKET/PREFIX.');
+  return given;
+}
+
 export const addObjectOptions = (command: Command): Command =>
   command
-    .option('--objects <url>', 'an unused s3://BUCKET/PREFIX to take the content of objects')
+    .option(
+      '--objects <url>',
+      'an unused s3://BUCKET/PREFIX to take the content of objects',
+      requireBucketUrl,
+    )
     .option('--objects-endpoint <url>', 'the address of that bucket’s store')
     .option('--objects-region <name>', 'its Region (default: us-east-1)')
     .option('--objects-ca <file>', 'the certificates in PEM to trust for it', parsePath)
