@@ -19,6 +19,7 @@ export const programs = [
   'services/s3/content/body-worker',
   'backup/repository/main',
   'platform/database/sqlite/worker',
+  'platform/database/sqlite/erase-worker',
 ] as const;
 
 /** Returns the absolute path of an entry point: a `.ts` file in a clone, a JavaScript file in an installation. */

@@ -12,10 +12,19 @@ export const unseen = existsSync(children(process.pid))
   ? false
   : 'this system has no /proc/PID/task/PID/children';
 
+const childrenOf = (pid: number): readonly number[] =>
+  (read(children(pid)) ?? '').split(' ').map(Number).filter(Boolean);
+
+/** Returns a process, followed by all that it has started, directly or not. */
+export const descendantsOf = (pid: number): readonly number[] => [
+  pid,
+  ...childrenOf(pid).flatMap(descendantsOf),
+];
+
 /** Those that live at this moment. */
 export function partsOf(supervisor: number): ReadonlyMap<Part, number> {
   const found = new Map<Part, number>();
-  for (const pid of (read(children(supervisor)) ?? '').split(' ').map(Number).filter(Boolean)) {
+  for (const pid of childrenOf(supervisor)) {
     const part = partOf(pid);
     if (part !== undefined) found.set(part, pid);
   }

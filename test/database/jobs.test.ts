@@ -182,6 +182,52 @@ describe('durable jobs', () => {
     assert.deepEqual(await jobs(), []);
   });
 
+  describe('during which the process dies', () => {
+    /** Polls with a runner that is never stopped, and whose handler never ends. Returns whether the job began. */
+    async function crash(cursor: Json = 'same') {
+      const reached = Promise.withResolvers<true>();
+      const run: JobHandler['run'] = async (_, { progress }) => {
+        await progress(cursor);
+        reached.resolve(true);
+        await new Promise(() => {});
+      };
+      const handlers = { work: { destructive: false, run } };
+      const log = (event: string) => logged.push(event);
+      const killed = new JobRunner({
+        rows,
+        clock,
+        handlers,
+        guard: guard(),
+        log,
+        owner: 'front',
+        leaseMs: 2 ** 30,
+      });
+      await killed.poll();
+      const began = await Promise.race([reached.promise, killed.idle().then(() => false)]);
+      return { began, failing: killed.status().failing };
+    }
+
+    it('resume at once twice, then wait longer each time and are reported', async () => {
+      await plan('greedy');
+      for (let runs = 0; runs < 3; runs += 1)
+        assert.deepEqual(await crash(), { began: true, failing: undefined });
+      for (const pauseMs of [30_000, 60_000, 120_000]) {
+        assert.deepEqual(await crash(), { began: false, failing: ['work'] });
+        now += pauseMs - 1;
+        assert.equal((await crash()).began, false);
+        now += 1;
+        assert.deepEqual(await crash(), { began: true, failing: ['work'] });
+      }
+      assert.deepEqual(logged, ['job-failed', 'job-failed', 'job-failed']);
+    });
+
+    it('never wait while they make progress', async () => {
+      await plan('long');
+      for (let page = 0; page < 6; page += 1)
+        assert.deepEqual(await crash(page), { began: true, failing: undefined });
+    });
+  });
+
   it('are taken over by another front when the lease has run out, and not before', async () => {
     const { ran, handler } = recorder();
     const deaf = Promise.withResolvers<void>();

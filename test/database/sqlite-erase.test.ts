@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
 import { describe, it } from 'node:test';
 import type { Row, Store } from '../../src/platform/database/contract.ts';
-import { isCode } from './fixtures.ts';
+import { isCode, row } from './fixtures.ts';
 import { temporaryStore } from './temporary.ts';
 
 /** A generator with a fixed seed (Numerical Recipes, section 7.1). */
@@ -91,6 +92,41 @@ describe('erasing', () => {
     } finally {
       await opened.destroy();
     }
+  });
+
+  it('answers reads while it runs, and then the writes, cuts and erasures that came meanwhile', async (t) => {
+    const { store, file, destroy } = await temporaryStore();
+    t.after(destroy);
+    await store.commit({ put: [row('a', 1, 'MARK0000001;')] });
+    // The erasure cannot end before this reader does.
+    using reader = new DatabaseSync(file, { readOnly: true });
+    reader.exec('BEGIN; SELECT * FROM row');
+    const ended: string[] = [];
+    const track = <T>(name: string, work: Promise<T>) => work.finally(() => ended.push(name));
+    const erasing = track('erase', store.erase());
+    for (let reads = 0; reads < 3; reads += 1) assert.equal((await store.get('key', 'a'))?.version, 1);
+    const later = Promise.all([
+      track('delete', store.commit({ delete: [{ table: 'key', id: 'a', version: 1 }] })),
+      track('cut', store.cut()).then(async (cut) => {
+        assert.deepEqual(await cut.next(), []);
+        await cut.close();
+      }),
+      track('erase again', store.erase()),
+    ]);
+    assert.equal((await store.get('key', 'a'))?.version, 1);
+    assert.deepEqual(ended, []);
+    reader.exec('COMMIT');
+    await Promise.all([erasing, later]);
+    assert.deepEqual(marksIn(filesOf(dirname(file))), new Set());
+  });
+
+  it('ends before the store closes', async (t) => {
+    const { store, destroy } = await temporaryStore();
+    t.after(destroy);
+    const erasing = store.erase();
+    await store.position();
+    await store.close();
+    assert.equal(await erasing, 'erased');
   });
 });
 

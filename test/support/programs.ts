@@ -81,6 +81,7 @@ const sources = {
   },
   'pkcs11-tool': { command: 'apt-get install opensc' },
   postgres: { command: 'apt-get install postgresql', file: join(postgresFolder(), 'postgres') },
+  perl: { command: 'apt-get install perl-base' },
   prlimit: { command: 'apt-get install util-linux' },
   prometheus: { command: 'apt-get install prometheus' },
   promtool: { command: 'apt-get install prometheus' },

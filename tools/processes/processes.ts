@@ -33,7 +33,12 @@ export const processes: readonly Process[] = [
   },
   {
     name: 'front, with its threads',
-    entries: ['server/front.ts', 'platform/database/sqlite/worker.ts', 'services/s3/content/body-worker.ts'],
+    entries: [
+      'server/front.ts',
+      'platform/database/sqlite/worker.ts',
+      'platform/database/sqlite/erase-worker.ts',
+      'services/s3/content/body-worker.ts',
+    ],
     secrets:
       'Everything in requests and responses: plaintext, data keys, SSE-C keys, new access keys and session secrets. The keys of objects, buckets and ' +
       'volumes in use, and the signing keys of the day. The credentials of key stores, the database and buckets. TLS keys, the backup key, and the ' +

@@ -21,14 +21,25 @@ export interface LeaseOptions {
 
 /** Constructing a lease writes nothing. `hold` acquires it, and must be called again within `leaseMs`. */
 export class JobLease {
+  /** Whether the last run ended with its process. */
+  readonly hasJustCrashed: boolean;
   readonly #options: LeaseOptions;
   readonly #abort = new AbortController();
   #stored: Stored<JobRecord>;
+  #crashes: number;
   readonly #commits = new TaskQueue();
 
   constructor(stored: Stored<JobRecord>, options: LeaseOptions) {
     this.#options = options;
     this.#stored = stored;
+    // A run that ends in any other way gives its lease back.
+    this.hasJustCrashed = stored.value.lease !== null;
+    this.#crashes = (stored.value.crashes ?? 0) + Number(this.hasJustCrashed);
+  }
+
+  /** See `JobRecord.crashes`. It includes the last run, and is stored with the next write. */
+  get crashes(): number {
+    return this.#crashes;
   }
 
   /** Aborts when the lease is lost or the runner stops. */
@@ -51,7 +62,10 @@ export class JobLease {
 
   /** Stores the cursor from which the next run continues. */
   progress(cursor: Json): Promise<void> {
-    return this.#write((record) => ({ ...this.#held(record), cursor }));
+    return this.#write((record) => {
+      if (canonicalJson(cursor) !== canonicalJson(record.cursor)) this.#crashes = 0;
+      return { ...this.#held(record), cursor };
+    });
   }
 
   /** Ends the lease and leaves the job unfinished. */
@@ -67,7 +81,12 @@ export class JobLease {
   retry(at: number): Promise<void> {
     return this.#commit(() =>
       joinChanges(
-        putJob(at, { ...this.record, failures: this.record.failures + 1, lease: null }),
+        putJob(at, {
+          ...this.record,
+          failures: this.record.failures + 1,
+          crashes: this.#crashes,
+          lease: null,
+        }),
         jobTable.delete(this.#stored),
       ),
     );
@@ -75,7 +94,7 @@ export class JobLease {
 
   #held(record: JobRecord): JobRecord {
     const { owner, clock, leaseMs } = this.#options;
-    return { ...record, lease: { owner, until: clock.now() + leaseMs } };
+    return { ...record, crashes: this.#crashes, lease: { owner, until: clock.now() + leaseMs } };
   }
 
   #write(change: (record: JobRecord) => JobRecord): Promise<void> {

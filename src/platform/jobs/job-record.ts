@@ -23,6 +23,8 @@ export interface JobRecord extends JobRequest {
   readonly cursor: Json;
   /** The number of failed runs. */
   readonly failures: number;
+  /** The number of runs that ended with their process since the cursor last changed. Absent means 0. */
+  readonly crashes?: number;
   readonly lease: { readonly owner: string; readonly until: number } | null;
 }
 

@@ -58,6 +58,13 @@ export interface JobRunnerOptions {
 const PAGE = 32;
 const retryAfter = exponentialBackoff(1000, 3_600_000);
 
+/**
+ * A job can kill its process, for example by using too much memory. Resumed at once, it would do so in a loop, and no call
+ * would be served. A kill or a power cut leaves the same trace, so a job resumes at once this often, and then waits.
+ */
+const INNOCENT_CRASHES = 2;
+const pauseAfterCrashes = exponentialBackoff(30_000, 3_600_000);
+
 /** Polls for due jobs and runs each under a lease. Failures are retried with exponential backoff of up to an hour. */
 export class JobRunner {
   readonly #options: JobRunnerOptions & { readonly leaseMs: number };
@@ -174,6 +181,13 @@ export class JobRunner {
     const name = `${kind}/${due}/${id}`;
     const logFailure = (event: string) => (error: unknown) =>
       this.#options.log(event, { kind, id, failures, ...errorOrigin(error) });
+    const excess = lease.crashes - INNOCENT_CRASHES;
+    if (excess > 0) this.#failing.set(name, kind);
+    if (excess > 0 && lease.hasJustCrashed) {
+      this.#options.log('job-failed', { kind, id, reason: `the process ended during ${lease.crashes} runs` });
+      await lease.retry(now + pauseAfterCrashes(excess)).catch(logFailure('job-not-given-back'));
+      return false;
+    }
     try {
       await lease.hold();
       await this.#options.beforeRun?.();

@@ -80,6 +80,10 @@ export class Cuts {
     for (const cut of this.#open.keys()) this.close(cut);
   }
 
+  get isAnyOpen(): boolean {
+    return this.#open.size > 0;
+  }
+
   /** Resolves when no cut is open, including those that are opened meanwhile. */
   async idle(): Promise<void> {
     for (const { closed } of this.#open.values()) await closed.promise;

@@ -19,7 +19,7 @@ const settings = [
   'fullfsync = ON',
   'checkpoint_fullfsync = ON',
   'secure_delete = ON',
-  // A vacuum must not write rows to temporary files elsewhere.
+  // A query must not write rows to temporary files elsewhere.
   'temp_store = MEMORY',
   'cell_size_check = ON',
   'trusted_schema = OFF',
@@ -49,17 +49,22 @@ function checkReadOnly(path: string): void {
   }
 }
 
-/** Opens or creates the database in WAL mode, and migrates it to the current schema. */
-export function openDatabase(path: string): DatabaseSync {
-  prepareFile(path);
-  checkReadOnly(path);
+/** Opens a connection with the store's settings, and then runs `prepare` on it. If that throws, the connection is closed. */
+export function connect(path: string, prepare?: (db: DatabaseSync) => void): DatabaseSync {
   const db = new DatabaseSync(path, { timeout: BUSY_MS, enableForeignKeyConstraints: false });
   try {
     for (const setting of settings) db.exec(`PRAGMA ${setting}`);
-    migrate(db);
+    prepare?.(db);
     return db;
   } catch (error) {
     db.close();
     throw error;
   }
+}
+
+/** Opens or creates the database in WAL mode, and migrates it to the current schema. */
+export function openDatabase(path: string): DatabaseSync {
+  prepareFile(path);
+  checkReadOnly(path);
+  return connect(path, migrate);
 }

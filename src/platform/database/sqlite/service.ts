@@ -1,7 +1,8 @@
 /** Handles batches of requests: first all writes, in groups, then reads and long-running operations. */
 
 import type { DatabaseSync } from 'node:sqlite';
-import type { StoreError } from '../contract.ts';
+import { TaskQueue } from '../../../core/task-queue.ts';
+import { StoreError } from '../contract.ts';
 import { Cuts } from './cuts.ts';
 import { erase } from './erase.ts';
 import { diagnose } from './failures.ts';
@@ -16,6 +17,10 @@ type Question = Exclude<Request, Write | RequestOf<'erase' | 'close'>>;
 const isWrite = (request: Request): request is Write =>
   request.op === 'commit' || request.op === 'dropOutbox';
 
+/** An erasure has the write lock, and a cut would keep it from emptying the log. */
+const waitsForErasure = (request: Request): boolean =>
+  isWrite(request) || request.op === 'cut' || request.op === 'erase' || request.op === 'close';
+
 /** The worker's request handler. After a fatal error, every request except `close` fails with that error. */
 export class Service {
   readonly #db: DatabaseSync;
@@ -24,7 +29,10 @@ export class Service {
   readonly #reads: Reads;
   readonly #writes: Writes;
   readonly #cuts: Cuts;
+  readonly #longRequests = new TaskQueue();
   #failure: StoreError | undefined;
+  /** While an erasure runs, the requests that wait for it, in their order. */
+  #afterErasure: Request[] | undefined;
 
   constructor(db: DatabaseSync, options: WorkerOptions, send: (replies: readonly Reply[]) => void) {
     this.#db = db;
@@ -36,7 +44,10 @@ export class Service {
   }
 
   /** A cut is a barrier: no write is moved ahead of it. */
-  handle(batch: readonly Request[]): void {
+  handle(requests: readonly Request[]): void {
+    const waiting = this.#afterErasure;
+    const batch = waiting === undefined ? requests : requests.filter((request) => !waitsForErasure(request));
+    if (waiting !== undefined) for (const request of requests.filter(waitsForErasure)) waiting.push(request);
     let from = 0;
     for (const [i, { op }] of batch.entries()) {
       if (op !== 'cut' && i < batch.length - 1) continue;
@@ -94,25 +105,36 @@ export class Service {
     }
   }
 
-  async #long(request: RequestOf<'erase' | 'close'>): Promise<void> {
-    const { seq } = request;
-    try {
-      if (this.#failure && request.op !== 'close') throw this.#failure;
-      this.#send([{ seq, value: await this.#run(request) }]);
-    } catch (error) {
-      this.#send([this.#failed(seq, error)]);
-    }
+  #long(request: RequestOf<'erase' | 'close'>): Promise<void> {
+    const { seq, op } = request;
+    // An earlier erasure may be waiting for them.
+    if (op === 'close') this.#cuts.closeAll();
+    return this.#longRequests.run(async () => {
+      try {
+        this.#send([{ seq, value: op === 'erase' ? await this.#erase() : this.#db.close() }]);
+      } catch (error) {
+        this.#send([this.#failed(seq, error)]);
+      }
+    });
   }
 
-  async #run(request: RequestOf<'erase' | 'close'>): Promise<unknown> {
-    if (request.op === 'erase') {
-      // Cuts keep old pages.
-      await this.#cuts.idle();
-      return erase(this.#db);
+  async #erase(): Promise<'erased'> {
+    // Cuts keep old pages.
+    do await this.#cuts.idle();
+    while (this.#cuts.isAnyOpen);
+    if (this.#failure) throw this.#failure;
+    if (!this.#db.isOpen) throw new StoreError('unavailable', 'the store is closed');
+    const waiting: Request[] = [];
+    this.#afterErasure = waiting;
+    try {
+      return await erase(this.#path);
+    } catch (error) {
+      // After a fatal error, the writes that waited must fail too.
+      throw this.#diagnose(error);
+    } finally {
+      this.#afterErasure = undefined;
+      this.handle(waiting);
     }
-    this.#cuts.closeAll();
-    this.#db.close();
-    return undefined;
   }
 
   #attempt(seq: number, work: () => unknown): Reply {
@@ -125,11 +147,16 @@ export class Service {
   }
 
   #failed(seq: number, cause: unknown): Reply {
+    const { code, message } = this.#diagnose(cause);
+    return { seq, failure: { code, message } };
+  }
+
+  #diagnose(cause: unknown): StoreError {
     const { error, fatal } = diagnose(cause, this.#path);
     if (fatal) {
       this.#failure ??= error;
       this.#cuts.closeAll();
     }
-    return { seq, failure: { code: error.code, message: error.message } };
+    return error;
   }
 }
