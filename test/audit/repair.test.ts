@@ -16,7 +16,8 @@ import { START, serve } from './views-server.ts';
 
 const LOST = { name: ENTRY_LOST, type: 'LockholmEvent' } as const;
 
-for (const [version, files] of Object.entries(vectors.versions))
+// Segments of version 1 are refused (test/convert/earlier-forms.test.ts).
+for (const [version, files] of Object.entries(vectors.versions).filter(([number]) => number !== '1'))
   test(`a journal opens after the repair of a segment of version ${version}`, async (t) => {
     const folder = await temporaryFolder(t);
     for (const [name, hex] of Object.entries(files)) writeFileSync(join(folder, name), hex, 'hex');

@@ -37,7 +37,7 @@ const SECTOR = 4096;
 const SHUT_DOWN = 'open(F, "<", $ARGV[0]) or die $!; ioctl(F, 0x8004587d, my $flag = pack("L", 2)) or die $!';
 
 /** Makes one write. Once that is acknowledged, it resolves with a check that the write is still there. */
-type Writer = () => Promise<(server: TestServer) => Promise<void>>;
+type Writer = () => Promise<(server: TestServer, disk: NbdClient) => Promise<void>>;
 
 const json = async (server: TestServer, action: string, input: object) =>
   JSON.parse(succeeded(await anyCaller(server)(action, input)));
@@ -81,12 +81,11 @@ let sectors = 0;
 
 /** Every write goes to a new sector. They are spread out, so that some allocate a block and some change one. */
 const writeSector =
-  (disk: NbdClient, volume: string): Writer =>
+  (disk: NbdClient): Writer =>
   async () => {
     const [offset, bytes] = [8 * SECTOR * sectors++, randomBytes(SECTOR)];
     await disk.write(offset, bytes);
-    return async (later) => {
-      using reopened = await connect(later, volume);
+    return async (_, reopened) => {
       assert.ok(bytes.equals(await reopened.read(offset, SECTOR)), `the sector at ${offset}`);
     };
   };
@@ -138,7 +137,7 @@ test(`nothing acknowledged is lost in ${CUTS} power cuts, and neither is its eve
       writeKey(server),
       writeObject(server, 1000),
       writeObject(server, 600_000),
-      writeSector(nbd, volume),
+      writeSector(nbd),
     ];
     let isCut = false;
     const warm = writers.map(() => Promise.withResolvers<void>());
@@ -172,7 +171,8 @@ test(`nothing acknowledged is lost in ${CUTS} power cuts, and neither is its eve
       async () =>
         (await anyCaller(server)('lockholm:GetVolumeConnection', { VolumeId: volume })).status === 200,
     );
-    for (const check of checks.splice(0)) await check(server);
+    using reopened = await connect(server, volume);
+    for (const check of checks.splice(0)) await check(server, reopened);
   }
   assert.equal(await server.stop(), 0);
   assert.deepEqual(wrongCalls((await readJournal(data)).events, acknowledged), []);

@@ -28,7 +28,7 @@ test('the flags allow only reading the source of an HSM and of its packages', ()
   for (const path of readable) {
     assert.match(
       path,
-      /\/(?:src\/(?:core|engine|hsm|pkcs11\/constants\.ts)|package\.json|node_modules\/[@a-z0-9/-]+)$/,
+      /\/(?:src\/(?:core|wire|engine|hsm|pkcs11\/constants\.ts)|package\.json|node_modules\/[@a-z0-9/-]+)$/,
     );
   }
   assert.equal(readable.filter((path) => path.includes('/src/')).length, 4);
