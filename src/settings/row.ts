@@ -20,7 +20,7 @@ export interface SettingRow {
   readonly needsApproval: boolean;
   /** Whether the value may contain a password, so that no message may repeat it. */
   readonly isSecret?: true;
-  /** Whether all nodes of a database obey one value (front/shared-settings.ts). */
+  /** Whether all nodes of a database obey one value (shared.ts). */
   readonly isShared: boolean;
 }
 
