@@ -5,7 +5,7 @@ import type { Json } from '../../src/core/json.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import type { FrontRows } from '../../src/platform/database/rows-contract.ts';
 import { ClockGuard } from '../../src/platform/jobs/clock-guard.ts';
-import { jobTable } from '../../src/platform/jobs/job-record.ts';
+import { hasOverdueJob, jobTable } from '../../src/platform/jobs/job-record.ts';
 import {
   type JobHandler,
   type JobRequest,
@@ -219,6 +219,24 @@ describe('durable jobs', () => {
         assert.deepEqual(await crash(), { began: true, failing: ['work'] });
       }
       assert.deepEqual(logged, ['job-failed', 'job-failed', 'job-failed']);
+    });
+
+    it('stay overdue while they wait', async () => {
+      await plan('greedy');
+      await plan('later', now + 1000);
+      for (let runs = 0; runs < 4; runs += 1) await crash();
+      assert.equal(await hasOverdueJob(rows, 'work', now), true);
+      assert.equal(await hasOverdueJob(rows, 'work', now - 1), false);
+    });
+
+    it('run one at a time once they have waited', async () => {
+      for (const id of ['one', 'two']) await plan(id);
+      for (const job of await jobs()) await rows.commit(jobTable.update(job, { ...job.value, crashes: 3 }));
+      const { promise, resolve } = Promise.withResolvers<void>();
+      const careful = runner({ work: { destructive: false, run: () => promise } });
+      await careful.poll();
+      assert.equal(careful.status().running, 1);
+      resolve();
     });
 
     it('never wait while they make progress', async () => {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, renameSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { describe, it } from 'node:test';
@@ -118,6 +118,17 @@ describe('erasing', () => {
     reader.exec('COMMIT');
     await Promise.all([erasing, later]);
     assert.deepEqual(marksIn(filesOf(dirname(file))), new Set());
+  });
+
+  it('fails alone if it cannot open its files', async (t) => {
+    const { store, file, destroy } = await temporaryStore();
+    t.after(destroy);
+    await store.commit({ put: [row('a')] });
+    renameSync(dirname(file), `${dirname(file)}.away`);
+    const erasing = store.erase().finally(() => renameSync(`${dirname(file)}.away`, dirname(file)));
+    await assert.rejects(erasing, isCode('unavailable'));
+    await store.commit({ put: [row('b')] });
+    assert.equal(await store.erase(), 'erased');
   });
 
   it('ends before the store closes', async (t) => {

@@ -17,7 +17,7 @@ import type { FreshRows } from '../../platform/audit/fresh-rows/fresh-rows.ts';
 import type { Audit, DeclarationList } from '../../platform/audit/open-audit.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
-import { dueTimeOf, jobTable, kindPrefix } from '../../platform/jobs/job-record.ts';
+import { hasOverdueJob } from '../../platform/jobs/job-record.ts';
 import type { ServiceHost } from '../../platform/service/host.ts';
 import type { Domain } from '../../seal/domain-keys/domain.ts';
 import type { CloudHsm, ClusterRecord } from '../../services/cloudhsm/index.ts';
@@ -119,11 +119,12 @@ const recordedExports = (cluster: ClusterRecord, cloudHsm: CloudHsm): Promise<bo
 
 /**
  * Whether deleted data may still be in the files of the store. Overdue jobs count too, because they may wait while
- * the clock is in doubt.
+ * the clock is in doubt, or may have failed after their deletion.
  */
 async function erasurePending(rows: Rows, now: number): Promise<boolean> {
-  const first = await Promise.all(
-    [ERASE, DESTROY, EXPIRE].map((kind) => rows.scan(jobTable, kindPrefix(kind), { limit: 1 })),
-  );
-  return first.some(([job], index) => job !== undefined && (index === 0 || dueTimeOf(job.id) <= now));
+  const pending = await Promise.all([
+    hasOverdueJob(rows, ERASE, Number.POSITIVE_INFINITY),
+    ...[DESTROY, EXPIRE].map((kind) => hasOverdueJob(rows, kind, now)),
+  ]);
+  return pending.includes(true);
 }

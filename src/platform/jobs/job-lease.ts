@@ -21,7 +21,7 @@ export interface LeaseOptions {
 
 /** Constructing a lease writes nothing. `hold` acquires it, and must be called again within `leaseMs`. */
 export class JobLease {
-  /** Whether the last run ended with its process. */
+  /** Whether the last run never gave its lease back, because its process ended or it could no longer commit. */
   readonly hasJustCrashed: boolean;
   readonly #options: LeaseOptions;
   readonly #abort = new AbortController();
@@ -32,7 +32,6 @@ export class JobLease {
   constructor(stored: Stored<JobRecord>, options: LeaseOptions) {
     this.#options = options;
     this.#stored = stored;
-    // A run that ends in any other way gives its lease back.
     this.hasJustCrashed = stored.value.lease !== null;
     this.#crashes = (stored.value.crashes ?? 0) + Number(this.hasJustCrashed);
   }

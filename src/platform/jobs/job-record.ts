@@ -5,7 +5,8 @@
 
 import { randomUUID } from 'node:crypto';
 import type { Json, JsonObject } from '../../core/json.ts';
-import type { RowsChange } from '../database/rows-contract.ts';
+import type { Rows, RowsChange } from '../database/rows-contract.ts';
+import { scanPages } from '../database/scan-all.ts';
 import { defineTable } from '../database/table.ts';
 
 export interface JobRequest {
@@ -23,7 +24,7 @@ export interface JobRecord extends JobRequest {
   readonly cursor: Json;
   /** The number of failed runs. */
   readonly failures: number;
-  /** The number of runs that ended with their process since the cursor last changed. Absent means 0. */
+  /** The number of runs that never gave their lease back, since the cursor last changed. Absent means 0. */
   readonly crashes?: number;
   readonly lease: { readonly owner: string; readonly until: number } | null;
 }
@@ -66,6 +67,18 @@ export const dueTimeOf = (rowId: string): number => {
   const start = rowId.indexOf('/') + 1;
   return Number(rowId.slice(start, start + DUE_DIGITS));
 };
+
+/** The longest pause before a job is tried again, in milliseconds. */
+export const MAX_PAUSE_MS = 3_600_000;
+
+/** Whether a job of a kind should have run by `now`. One that waits for a retry has a later id, but keeps its `due`. */
+export async function hasOverdueJob(rows: Rows, kind: string, now: number): Promise<boolean> {
+  for await (const { id, value } of scanPages((page) => rows.scan(jobTable, kindPrefix(kind), page), 16)) {
+    if (value.due <= now) return true;
+    if (dueTimeOf(id) > now + MAX_PAUSE_MS) break;
+  }
+  return false;
+}
 
 function sortable(due: number): string {
   if (!Number.isSafeInteger(due) || due < 0 || due >= 10 ** DUE_DIGITS)

@@ -12,7 +12,14 @@ import type { JobStatus } from '../database/nodes.ts';
 import type { Rows, Stored } from '../database/rows-contract.ts';
 import { type ClockDoubt, type ClockGuard, explainDoubt } from './clock-guard.ts';
 import { JobLease } from './job-lease.ts';
-import { dueTimeOf, type JobRecord, type JobRequest, jobTable, kindPrefix } from './job-record.ts';
+import {
+  dueTimeOf,
+  type JobRecord,
+  type JobRequest,
+  jobTable,
+  kindPrefix,
+  MAX_PAUSE_MS,
+} from './job-record.ts';
 
 export { type JobRequest, schedule } from './job-record.ts';
 
@@ -56,14 +63,14 @@ export interface JobRunnerOptions {
 }
 
 const PAGE = 32;
-const retryAfter = exponentialBackoff(1000, 3_600_000);
+const retryAfter = exponentialBackoff(1000, MAX_PAUSE_MS);
 
 /**
  * A job can kill its process, for example by using too much memory. Resumed at once, it would do so in a loop, and no call
- * would be served. A kill or a power cut leaves the same trace, so a job resumes at once this often, and then waits.
+ * would be served. A kill, a power cut or a lost term leaves the same trace, so a job resumes at once this often, and then waits.
  */
 const INNOCENT_CRASHES = 2;
-const pauseAfterCrashes = exponentialBackoff(30_000, 3_600_000);
+const pauseAfterCrashes = exponentialBackoff(30_000, MAX_PAUSE_MS);
 
 /** Polls for due jobs and runs each under a lease. Failures are retried with exponential backoff of up to an hour. */
 export class JobRunner {
@@ -160,7 +167,13 @@ export class JobRunner {
     return end === -1 ? found : found.slice(0, end);
   }
 
-  #isAvailable({ id, value: { lease, payload } }: Stored<JobRecord>): boolean {
+  #isAvailable({ id, value: { lease, payload, crashes = 0 } }: Stored<JobRecord>): boolean {
+    // The jobs that ran beside the guilty one have its count. They run one at a time, so that the innocent ones finish.
+    if (
+      crashes > INNOCENT_CRASHES &&
+      this.#running.values().some((one) => one.lease.crashes > INNOCENT_CRASHES)
+    )
+      return false;
     if (this.#running.has(id) || this.#options.isSuspended?.(String(payload.account))) return false;
     return lease === null || lease.owner === this.#options.owner || lease.until <= this.#options.clock.now();
   }
@@ -184,7 +197,11 @@ export class JobRunner {
     const excess = lease.crashes - INNOCENT_CRASHES;
     if (excess > 0) this.#failing.set(name, kind);
     if (excess > 0 && lease.hasJustCrashed) {
-      this.#options.log('job-failed', { kind, id, reason: `the process ended during ${lease.crashes} runs` });
+      this.#options.log('job-failed', {
+        kind,
+        id,
+        reason: `${lease.crashes} runs in a row were cut off, perhaps by a crash`,
+      });
       await lease.retry(now + pauseAfterCrashes(excess)).catch(logFailure('job-not-given-back'));
       return false;
     }

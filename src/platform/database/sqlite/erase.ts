@@ -11,6 +11,8 @@ import { Worker } from 'node:worker_threads';
 import { programFile } from '../../../core/program-file.ts';
 import { StoreError } from '../contract.ts';
 
+const SQLITE_CANTOPEN = 14;
+
 /** `isBlocked` says that a reader kept the old pages in the log. `errcode` is SQLite's result code. */
 export type ErasureOutcome =
   | { readonly isBlocked: boolean }
@@ -24,6 +26,9 @@ export async function erase(path: string): Promise<'erased'> {
   const options = { workerData: path, execArgv: [], env: {}, name: 'erasure' };
   const worker = new Worker(programFile('platform/database/sqlite/erase-worker'), options);
   const [outcome] = (await once(worker, 'message')) as [ErasureOutcome];
+  // The process may be out of file descriptors. Unlike on the store's own connection, that is not fatal.
+  if ('message' in outcome && (Number(outcome.errcode) & 0xff) === SQLITE_CANTOPEN)
+    throw new StoreError('unavailable', `deleted rows are not yet erased: ${outcome.message}`);
   if ('message' in outcome) throw Object.assign(new Error(outcome.message), { errcode: outcome.errcode });
   if (outcome.isBlocked)
     throw new StoreError(
