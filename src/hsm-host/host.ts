@@ -101,6 +101,7 @@ export class Host {
       },
       exports: ({ hsmId, after }) => this.#require(hsmId).link().call('exports', { after }),
       unwrapped: ({ hsmId, after }) => this.#require(hsmId).link().call('unwrapped', { after }),
+      exportsRecorded: ({ hsmId, ids }) => this.#require(hsmId).link().call('exportsRecorded', { ids }),
       identify: () => ({ machine: this.#options.machine?.id ?? '' }),
       claim: () => {
         this.#leader = link;

@@ -152,6 +152,7 @@ export const toHost = {
   /** Forwarded to the HSM (hsm/protocol/host-messages.ts). */
   exports: define(7, struct({ ...hsm, after: text }), exportList),
   unwrapped: define(8, struct({ ...hsm, after: text }), unwrappedList),
+  exportsRecorded: define(14, struct({ ...hsm, ids: list(text) }), empty),
   /** Returns the machine id from the host's data folder; empty if the host runs on the server's machine. */
   identify: define(9, empty, struct({ machine: text })),
   /** Makes this connection the only one on which `leaderMessages` are accepted. See `HostClient.callAsLeader`. */

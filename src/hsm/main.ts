@@ -97,6 +97,10 @@ function hostLink(socket: Socket, machine: HsmStateMachine): HsmLink<typeof toHo
     unwrapped: ({ after }) => ({ keys: machine.unlocked.keys.fromOutside(after) }),
     readAudit: ({ first, limit }) => ({ lines: machine.audit?.read(first, limit) ?? [] }),
     exports: ({ after }) => ({ exports: machine.exports.page(after, () => machine.unlocked) }),
+    async exportsRecorded({ ids }) {
+      await machine.active.receipts.release(ids);
+      return {};
+    },
     stop: () => done(() => machine.stop()),
   });
   return new HsmLink(socket, toHost, {

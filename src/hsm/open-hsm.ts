@@ -5,7 +5,7 @@ import type { RollbackMark } from './client/host-link.ts';
 import type { Vault } from './files/vault.ts';
 import { DeviceClient, type DeviceHooks } from './keys/device.ts';
 import { Keys } from './keys/keys.ts';
-import { Restrictions } from './keys/restrictions.ts';
+import { ReceiptQuota } from './keys/receipt-quota.ts';
 import { UseCounts } from './keys/use-counts.ts';
 import type { Hsm } from './operations/operation.ts';
 import { RollbackMarkWriter } from './rollback-mark.ts';
@@ -41,7 +41,7 @@ export function openHsm(vault: Vault, { mark, device, ...parts }: OpenParts): Hs
     hsm,
     users: new Users(hsm),
     keys,
-    restrictions: new Restrictions(hsm, keys),
+    receipts: new ReceiptQuota(hsm, keys),
     device: new DeviceClient(hsm, device),
   };
 }

@@ -209,7 +209,7 @@ export class HsmStateMachine {
 
   describe(): HostReply<'describe'> {
     return describe(this, {
-      hsm: this.#lifecycle.open?.hsm,
+      open: this.#lifecycle.open,
       deviceProblem: this.state === 'active' ? (this.#lifecycle.open?.device.problem ?? '') : '',
       facts: this.facts,
       parts: this.#lifecycle.parts,

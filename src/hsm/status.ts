@@ -6,8 +6,8 @@ import type { Superblock } from './files/superblock.ts';
 import type { ExportReceipts } from './keys/export-receipts.ts';
 import { wasOutside } from './keys/keys.ts';
 import type { HsmParts } from './lifecycle.ts';
+import type { Hsm } from './operations/operation.ts';
 import { type HsmState, hsmStates } from './protocol/values.ts';
-import type { UnlockedHsm } from './unlocked-hsm.ts';
 
 const NO_TAG = Buffer.alloc(16);
 
@@ -19,20 +19,24 @@ interface MachineStatus {
   readonly exports: ExportReceipts;
 }
 interface StatusSources {
-  readonly hsm: UnlockedHsm | undefined;
+  readonly open: Hsm | undefined;
   readonly deviceProblem: string;
   readonly facts: Superblock | undefined;
   readonly parts: HsmParts | undefined;
 }
 
-const fromOutsideIn = ({ vault }: UnlockedHsm): number =>
+/** The server reads the receipts whenever this number changes. */
+const toRecord = ({ hsm: { vault }, receipts }: Hsm): number =>
+  vault.countEver('export') +
+  receipts.removable().size +
   [...vault.entries('key')].filter(([, key]) => wasOutside(key)).length;
 
 /** Builds the reply to `describe`. Fields that need the vault are empty or zero while no keys are in memory. */
 export function describe(
   { state, reason, mode, identity, exports }: MachineStatus,
-  { hsm, deviceProblem, facts, parts }: StatusSources,
+  { open, deviceProblem, facts, parts }: StatusSources,
 ): HostReply<'describe'> {
+  const hsm = open?.hsm;
   return {
     state: hsmStates.indexOf(state),
     mode,
@@ -48,7 +52,7 @@ export function describe(
     online: parts?.peers.live ?? [],
     users: hsm?.vault.count('user') ?? 0,
     keys: hsm?.vault.count('key') ?? 0,
-    exports: hsm === undefined ? exports.kept : hsm.vault.count('export') + fromOutsideIn(hsm),
+    exports: open === undefined ? exports.kept : toRecord(open),
     activated: (hsm?.cluster.unlockKey.length ?? 0) > 0,
     deviceProblem,
     audit: parts?.audit.head ?? { sequence: 0, hash: '' },

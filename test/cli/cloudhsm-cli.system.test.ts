@@ -145,6 +145,8 @@ test('key generate-symmetric, key set-attribute, key wrap and key unwrap', async
   await run('key set-attribute --filter attr.label=kek --name trusted --value true', ADMIN);
   const unwrap = `key unwrap aes-no-pad --filter attr.label=kek --key-type-class generic-secret --label back --data ${(await run(wrap)).wrapped_key_data}`;
   assert.equal((await run(unwrap)).key.attributes['check-value'], key.attributes['check-value']);
+  await fails(`${unwrap} --attributes extractable=true`, /CKA_EXTRACTABLE differs/);
+  await fails(`${unwrap} --attributes sensitive=false`, /CKA_SENSITIVE differs/);
   await run('key set-attribute --filter attr.label=mac --name extractable --value false');
   await fails(wrap, /never leaves/);
 });
@@ -171,6 +173,8 @@ test('key wrap and key unwrap under RSA keys', async () => {
   const back = await run(
     `key unwrap rsa-aes --filter attr.label=in ${oaep} --key-type-class ec-private --label came --data-path goes.bin`,
   );
+  for (const { attributes } of [private_key, back.key])
+    assert.deepEqual(attributes['derive-template'], { sensitive: true, extractable: false });
   assert.equal(back.key.attributes['ec-point'], private_key.attributes['ec-point']);
   commands.write(
     'small.pem',

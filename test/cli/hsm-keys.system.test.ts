@@ -102,7 +102,7 @@ test('keys are listed, and found by label or reference', async () => {
     '--verbose',
   );
   assert.match(one, /label +leaves\n[\s\S]*leaves +may\n/);
-  assert.match(await commands.alice('key', 'list'), /stays +data +alice +- +never +0/);
+  assert.match(await commands.alice('key', 'list'), /stays +data +alice +- +never +0 +never-leaves/);
   for (const wrong of ['attr.class=secret', 'attr.colour=red', 'key-reference=0x12', 'stays'])
     assert.equal((await commands.run(['key', 'list', '--filter', wrong, ...ALICE])).code, 2);
   await commands.fails(
@@ -256,7 +256,10 @@ test('an extractable key is exported under an RSA key, with a receipt', async ()
   );
   const printed = await commands.alice('key', 'wrap', 'rsa-aes', ...wrap, '--path', 'second.bin');
   assert.match(printed, /lockholm custody receipt add second\.bin\.receipt/);
-  assert.match(await commands.alice('key', 'list'), /leaves +data +alice +- +exported 2 times/);
+  assert.match(
+    await commands.alice('key', 'list'),
+    /leaves +data +alice +- +exported 2 times +\d+ +as-its-blob/,
+  );
 });
 
 test('receipts are kept by the HSM, and checked without it', async () => {

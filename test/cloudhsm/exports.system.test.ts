@@ -5,12 +5,20 @@ import { after, before, test } from 'node:test';
 import { assertDefined } from '../../src/core/ids.ts';
 import { HsmConnection } from '../../src/hsm/client/connection.ts';
 import { HsmError } from '../../src/hsm/protocol/errors.ts';
-import { keyUsages, userRoles, type WrapMechanism, wrapMechanisms } from '../../src/hsm/protocol/values.ts';
+import {
+  keyUsages,
+  MAX_EXPORTS_OF_KEY,
+  MAX_EXPORTS_OF_USER,
+  userRoles,
+  type WrapMechanism,
+  wrapMechanisms,
+} from '../../src/hsm/protocol/values.ts';
 import { recordExports } from '../../src/services/cloudhsm/cluster/exports.ts';
 import { exportedKeysOf, exportsOf } from '../../src/services/kms/export-receipts.ts';
 import { ADMIN, HSM_PORT, waitFor } from '../support/cloudhsm.ts';
 import { activeCluster, PLACE, startCloudHsm, type TestCloudHsm } from '../support/cloudhsm-parts.ts';
 import { type CustomerCa, makeCustomerCa } from '../support/customer-ca.ts';
+import { ObjectClient, WRAPS } from '../support/hsm-objects.ts';
 import { fileNeedsOneServer } from '../support/one-server.ts';
 
 await fileNeedsOneServer('runs the service and its HSM host in this process');
@@ -101,6 +109,20 @@ test('an unwrapped key is recorded once, without a request', async () => {
   assert.deepEqual([first?.lineage, first?.origin, first?.clusterId], [brought.lineage, 'unwrapped', id]);
   assert.equal(await recordExports(await stored(), hsm.parts), true);
   assert.equal((await found()).length, 1);
+});
+
+test('a user frees its receipts by deleting keys, and the server keeps the record of each export', async () => {
+  const objects = new ObjectClient(alice);
+  const recipients = await Array.fromAsync({ length: MAX_EXPORTS_OF_KEY }, () => objects.secret(WRAPS));
+  const keys = await Array.fromAsync({ length: MAX_EXPORTS_OF_USER / 2 / MAX_EXPORTS_OF_KEY }, () =>
+    make('data'),
+  );
+  for (const { handle } of keys) for (const each of recipients) await objects.wrap(handle, each);
+  const [{ handle, lineage } = assert.fail()] = keys;
+  await alice.call('deleteKey', { handle });
+  await hsm.parts.host.call('describe', { hsmId: (await stored()).hsms[0]?.id ?? '' });
+  await waitFor('the removal', async () => (await objects.receipts(handle)).length === 0 || undefined);
+  assert.equal((await left(lineage)).length, MAX_EXPORTS_OF_KEY);
 });
 
 test('exports are recorded without a request, and before the HSM is removed', async () => {

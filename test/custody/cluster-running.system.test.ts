@@ -233,6 +233,10 @@ test('a key imported into HSMs is judged separately, with an unknown holder', as
   const [staff] = reportedCells(found, ['staff']);
   for (const verdict of [staff?.material, staff?.use]) assert.match(verdict ?? '', /not known/);
   assert.match(found?.notes.join() ?? '', /brought into the HSMs.*fact: sole/);
+  assert.match(
+    subjects.find(({ name }) => name === `${id}/0x${own}`)?.notes.join() ?? '',
+    /as-its-blob.*as a readable key/,
+  );
   assert.deepEqual(
     reportedCells(subjects[0], ['staff']),
     [both(onlyThrough('operator', 'tenant'))],

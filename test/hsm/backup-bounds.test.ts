@@ -14,7 +14,11 @@ import { RsaGenerator } from '../../src/hsm/objects/generate.ts';
 import { keyOperations } from '../../src/hsm/operations/keys.ts';
 import { objectOperations } from '../../src/hsm/operations/objects.ts';
 import { templateOf } from '../../src/hsm/protocol/attributes.ts';
-import { MAX_EXPORTS_OF_KEY, MAX_ROUTINE_EXPORTS } from '../../src/hsm/protocol/values.ts';
+import {
+  MAX_EXPORTS_OF_KEY,
+  MAX_EXPORTS_OF_USER,
+  MAX_ROUTINE_EXPORTS_OF_USER,
+} from '../../src/hsm/protocol/values.ts';
 import { wrapToHost } from '../../src/hsm/unlock/wraps.ts';
 import type { Session } from '../../src/hsm/users/sessions.ts';
 import { CKM } from '../../src/pkcs11/constants.ts';
@@ -39,10 +43,10 @@ async function activeHsm(name: string) {
   return { local, active, vault: active.hsm.vault };
 }
 
-function draftKey(vault: Vault): string {
+function draftKey(vault: Vault, owner = 'alice'): string {
   const handle = newHandle();
   const made = { label: 'k', usage: 'wrap', origin: 'generated', extractable: true } as const;
-  vault.draft('key', handle, keyOf('alice', { ...made, material: newAesKey(32) }));
+  vault.draft('key', handle, keyOf(owner, { ...made, material: newAesKey(32) }));
   return handle;
 }
 
@@ -86,17 +90,47 @@ test('routine wraps never use up the receipts, and a new recipient of a stored k
   await wrap(handle, wrapping, 3);
   assert.equal(vault.count('export'), MAX_EXPORTS_OF_KEY);
 
-  for (let i = MAX_EXPORTS_OF_KEY; i < MAX_ROUTINE_EXPORTS; i += 1)
+  for (let i = MAX_EXPORTS_OF_KEY; i < MAX_ROUTINE_EXPORTS_OF_USER; i += 1)
     vault.draft('export', `x/${i}`, { receipt });
   const template = templateOf({ VALUE_LEN: 32, EXTRACTABLE: true });
   const passing = await operations.generateSecret({ mechanism: CKM.AES_KEY_GEN, template }, ALICE);
   assert.ok((await wrap(passing.handle, wrapping)).receipt.length > 0);
-  assert.equal(vault.count('export'), MAX_ROUTINE_EXPORTS);
+  assert.equal(vault.count('export'), MAX_ROUTINE_EXPORTS_OF_USER);
   const store = async () =>
     operations.copyObject({ ...passing, template: templateOf({ TOKEN: true }) }, ALICE);
   await assert.rejects(store, { code: 'prohibited' });
   await wrap(draftKey(vault), wrapping);
-  assert.equal(vault.count('export'), MAX_ROUTINE_EXPORTS + 1);
+  assert.equal(vault.count('export'), MAX_ROUTINE_EXPORTS_OF_USER + 1);
+  local.drop();
+});
+
+test('a user who has used up its receipts stops no other, and frees them once the server has recorded them', async () => {
+  const { local, active, vault } = await activeHsm('quota');
+  const bob: Session = { ...ALICE, user: 'bob' };
+  const operations = keyOperations(active);
+  const wrap = async (by: Session, handle = draftKey(vault, by.user)) => ({
+    handle,
+    ...(await operations.wrapKey({ handle, wrappingHandle: handle, mechanism: 2 }, by)),
+  });
+  const [ofAlice, ofBob] = [await wrap(ALICE), await wrap(bob)];
+  await operations.deleteKey(ofAlice, ALICE);
+  const reported = local.machine.describe().exports;
+  // These are the receipts of keys that bob has deleted.
+  const junk = Array.from({ length: MAX_EXPORTS_OF_USER + 1 }, (_, i) => `deleted${i}/0`);
+  for (const id of junk) vault.draft('export', id, ofBob);
+  const refused = draftKey(vault, 'bob');
+  await assert.rejects(wrap(bob, refused), { code: 'full' });
+  await wrap(ALICE);
+  assert.notEqual(local.machine.describe().exports, reported);
+
+  const stored = () => active.keys.everyExport().map(({ id }) => id);
+  const before = stored();
+  await active.receipts.release(before.filter((id) => id !== junk[0]));
+  assert.deepEqual(
+    stored(),
+    before.filter((id) => !junk.slice(1).includes(id)),
+  );
+  await wrap(bob, refused);
   local.drop();
 });
 

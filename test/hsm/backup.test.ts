@@ -9,7 +9,7 @@ import { formatCode } from '../../src/hsm/unlock/code.ts';
 import { CKM, CKO } from '../../src/pkcs11/constants.ts';
 import { refusal, TestCluster } from '../support/hsm-cluster.ts';
 import type { HostedHsm } from '../support/hsm-host.ts';
-import { AES, ObjectClient, READABLE } from '../support/hsm-objects.ts';
+import { AES, nested, ObjectClient, READABLE } from '../support/hsm-objects.ts';
 
 const clusters: TestCluster[] = [];
 after(async () => {
@@ -42,7 +42,7 @@ async function write(hsm: HostedHsm, blob: Buffer): Promise<void> {
 
 const AAD = Buffer.from('aad');
 
-test('a backup restores objects, restrictions, users and receipts into another HSM, with only the unlock code', async () => {
+test('a backup restores objects, templates, users and receipts into another HSM, with only the unlock code', async () => {
   const cluster = newCluster();
   const one = await cluster.active();
   const alice = await cluster.login(one);
@@ -55,7 +55,11 @@ test('a backup restores objects, restrictions, users and receipts into another H
   await alice.call('wrapKey', { handle: key.handle, wrappingHandle: wrapping.handle, mechanism: 2 });
   const before = new ObjectClient(alice);
   const TOKEN = true;
-  const pair = await before.pair('prime256v1', { TOKEN, EXTRACTABLE: true, DERIVE: true }, { TOKEN });
+  const pair = await before.pair(
+    'prime256v1',
+    { TOKEN, EXTRACTABLE: true, DERIVE: true, DERIVE_TEMPLATE: nested({ EXTRACTABLE: false }) },
+    { TOKEN },
+  );
   await before.set(pair.privateHandle, { EXTRACTABLE: false, LABEL: 'renamed' });
   const point = (await before.get(pair.publicHandle, 'EC_POINT')) ?? AAD;
   await before.derive(pair.privateHandle, point, AES);

@@ -1,9 +1,7 @@
 /** Known attacks on PKCS #11 (Clulow, CHES 2003; Bortolozzo et al., CCS 2010). Each must fail, or leave a receipt. */
 import assert from 'node:assert/strict';
-import { createSecretKey, generateKeyPairSync, randomBytes, X509Certificate } from 'node:crypto';
+import { generateKeyPairSync, randomBytes, X509Certificate } from 'node:crypto';
 import { after, before, test } from 'node:test';
-import { wrapAes } from '../../src/core/algorithms/key-wrap.ts';
-import { type AttributeValues, encodeTemplate, templateOf } from '../../src/hsm/protocol/attributes.ts';
 import { readReceipt } from '../../src/hsm/protocol/receipts.ts';
 import { keyOrigins, keyUsages } from '../../src/hsm/protocol/values.ts';
 import { CKA, CKK, CKM, CKO } from '../../src/pkcs11/constants.ts';
@@ -14,6 +12,7 @@ import {
   componentsOf,
   GENERIC,
   KW,
+  nested,
   OAEP,
   ObjectClient,
   READABLE,
@@ -43,7 +42,6 @@ after(() => cluster.remove());
 const refused = async (call: Promise<unknown>, code: string) => assert.equal(await refusal(call), code);
 const destroy = (handle: string) => alice.connection.call('deleteKey', { handle });
 const statement = (receipt: Uint8Array) => readReceipt(receipt, new X509Certificate(cluster.ca.certificate));
-const nested = (values: AttributeValues) => encodeTemplate(templateOf(values));
 
 test('a key that is not extractable cannot be read, wrapped, changed, copied or searched for into a weaker one', async () => {
   const wrapping = await alice.secret(WRAPS);
@@ -148,95 +146,83 @@ test('a private key that unwraps neither decrypts nor signs', async () => {
   await destroy(handle);
 });
 
-test('a key cannot be unwrapped again with weaker attributes, another usage, or a part of its bytes', async () => {
-  const wrapping = await alice.secret({ ...STORED, ...WRAPS });
-  await alice.connection.call('shareKey', { handle: wrapping, user: 'bob' });
-  const handle = await alice.secret({ EXTRACTABLE: true });
-  const wrapped = await alice.wrap(handle, wrapping);
-  await refused(alice.unwrap(wrapped, wrapping, { ...AES, ...READABLE }), 'template-inconsistent');
-  await refused(alice.unwrap(wrapped, wrapping, { ...AES, ...WRAPS }), 'template-inconsistent');
-  await refused(alice.unwrap(wrapped, wrapping, { ...GENERIC, VALUE_LEN: 1 }), 'template-inconsistent');
-  await refused(alice.unwrap(wrapped, wrapping, { ...AES, CLASS: CKO.DATA }), 'template-inconsistent');
-  await alice.set(handle, { EXTRACTABLE: false });
-  for (const type of [AES, GENERIC])
-    await refused(bob.unwrap(wrapped, wrapping, { ...type, EXTRACTABLE: true }), 'template-inconsistent');
-  const short = { wrapped, wrappingHandle: wrapping, mechanism: 3, label: 'k', usage: 0, extractable: true };
-  await refused(alice.connection.call('unwrapKey', short), 'template-inconsistent');
-  assert.equal(await alice.flag(await alice.unwrap(wrapped, wrapping, AES), 'NEVER_EXTRACTABLE'), false);
-});
-
-test('a deleted key does not come back readable, with another usage, or extractable once it was not', async () => {
-  for (const [ofParent, TOKEN] of [
-    [true, true],
-    [true, false],
-    [false, true],
-    [false, false],
-  ]) {
-    const wrapping = await alice.secret({ TOKEN: ofParent, ...WRAPS });
+test('under a template, a key does not come back with weaker attributes, another usage, or a part of its bytes', async () => {
+  const UNWRAP_TEMPLATE = nested({ ...AES, EXTRACTABLE: false, UNWRAP: false });
+  for (const TOKEN of [true, false]) {
+    const wrapping = await alice.secret({ ...STORED, ...WRAPS, UNWRAP_TEMPLATE });
+    await alice.connection.call('shareKey', { handle: wrapping, user: 'bob' });
     const handle = await alice.secret({ TOKEN, EXTRACTABLE: true });
     const wrapped = await alice.wrap(handle, wrapping);
     await destroy(handle);
-    const unwrap = (values: AttributeValues) => alice.unwrap(wrapped, wrapping, { ...AES, ...values });
-    for (const weaker of [READABLE, WRAPS, { ...STORED, ...READABLE }])
-      await refused(unwrap(weaker), 'template-inconsistent');
-    await destroy(await unwrap({ EXTRACTABLE: true }));
-    await destroy(await unwrap({ TOKEN }));
-    for (const again of [true, false])
-      await refused(unwrap({ TOKEN: again, EXTRACTABLE: true }), 'template-inconsistent');
-    await unwrap({});
+    for (const user of [alice, bob])
+      for (const weaker of [
+        READABLE,
+        { EXTRACTABLE: true },
+        WRAPS,
+        GENERIC,
+        { VALUE_LEN: 1 },
+        { CLASS: CKO.DATA },
+      ])
+        await refused(user.unwrap(wrapped, wrapping, { ...AES, TOKEN, ...weaker }), 'template-inconsistent');
+    const short = {
+      wrapped,
+      wrappingHandle: wrapping,
+      mechanism: 3,
+      label: 'k',
+      usage: 0,
+      extractable: false,
+    };
+    for (const weaker of [{ extractable: true }, { usage: keyUsages.indexOf('wrap') }])
+      await refused(alice.connection.call('unwrapKey', { ...short, ...weaker }), 'template-inconsistent');
+    await alice.connection.call('unwrapKey', short);
+    assert.equal(await alice.flag(await alice.unwrap(wrapped, wrapping, {}), 'NEVER_EXTRACTABLE'), false);
   }
 });
 
-test('a key from outside keeps its protection, also under a wrapping key that is unwrapped again', async () => {
-  const kwp = (key: Buffer, value: Buffer) => wrapAes('kwp', createSecretKey(key), value);
-  const [outer, inner] = [randomBytes(32), randomBytes(32)];
-  const root = await alice.create({ ...AES, ...STORED, ...WRAPS, VALUE: outer });
-  const wrapped = kwp(inner, randomBytes(32));
-  const first = await alice.unwrap(kwp(outer, inner), root, { ...AES, ...WRAPS });
-  for (const each of [await alice.unwrap(wrapped, first, AES), first]) await destroy(each);
-  await refused(alice.unwrap(kwp(outer, inner), root, AES), 'template-inconsistent');
-  const second = await alice.unwrap(kwp(outer, inner), root, { ...AES, ...WRAPS });
-  await refused(alice.unwrap(wrapped, second, { ...AES, ...READABLE }), 'template-inconsistent');
-  // It could not be unwrapped again.
-  await refused(alice.wrap(await alice.secret({ EXTRACTABLE: true }), root), 'template-inconsistent');
+test('a wrapped P-256 key is read as a generic secret only if no template forbids it', async () => {
+  const asPrivate = { CLASS: CKO.PRIVATE_KEY, KEY_TYPE: CKK.EC };
+  const { privateHandle } = await alice.pair('prime256v1', { EXTRACTABLE: true });
+  const strict = await alice.secret({ ...WRAPS, UNWRAP_TEMPLATE: nested(asPrivate) });
+  const wrapped = await alice.wrap(privateHandle, strict);
+  await alice.unwrap(wrapped, strict, asPrivate);
+  await refused(alice.unwrap(wrapped, strict, { ...GENERIC, ...READABLE }), 'template-inconsistent');
+  const open = await alice.secret(WRAPS);
+  const revealed = await alice.unwrap(await alice.wrap(privateHandle, open), open, {
+    ...GENERIC,
+    ...READABLE,
+  });
+  assert.ok(await alice.get(revealed, 'VALUE'));
 });
 
-test('RSA-AES key wrap is neither taken apart nor put together from other wrapped keys', async () => {
+test('a template for wrapping keys never yields a key that decrypts', async () => {
+  const root = await alice.secret({ ...WRAPS, UNWRAP_TEMPLATE: nested({ ...AES, ...WRAPS }) });
+  const wrapped = await alice.wrap(await alice.secret({ ...WRAPS, EXTRACTABLE: true }), root);
+  await refused(alice.unwrap(wrapped, root, { DECRYPT: true }), 'template-inconsistent');
+  await refused(alice.set(await alice.unwrap(wrapped, root, {}), { DECRYPT: true }), 'attribute-read-only');
+});
+
+test('the temporary key of RSA-AES key wrap is never unwrapped alone', async () => {
   const { publicHandle, privateHandle } = await alice.pair('rsa', { ...STORED, UNWRAP: true }, STORED);
-  const inner = await alice.secret({ ...STORED, ...WRAPS, EXTRACTABLE: true });
-  const hidden = await alice.secret({ EXTRACTABLE: true });
-  const joined = Buffer.concat([
-    await alice.wrap(inner, publicHandle, OAEP),
-    await alice.wrap(hidden, inner),
-  ]);
-  await destroy(hidden);
-  await refused(
-    alice.unwrap(joined, privateHandle, { ...AES, ...READABLE }, RSA_AES),
-    'template-inconsistent',
-  );
-  for (const TOKEN of [true, false]) {
-    const wrapped = await alice.wrap(await alice.secret({ TOKEN, EXTRACTABLE: true }), publicHandle, RSA_AES);
-    await refused(alice.unwrap(wrapped.subarray(0, 256), privateHandle, AES, OAEP), 'template-inconsistent');
-    await alice.unwrap(wrapped, privateHandle, AES, RSA_AES);
-  }
-  await alice.unwrap(joined.subarray(0, 256), privateHandle, { ...AES, ...WRAPS }, OAEP);
+  const handle = await alice.secret({ EXTRACTABLE: true });
+  const wrapped = await alice.wrap(handle, publicHandle, RSA_AES);
+  await refused(alice.unwrap(wrapped.subarray(0, 256), privateHandle, AES, OAEP), 'wrapped-key');
+  await alice.unwrap(wrapped, privateHandle, AES, RSA_AES);
+  await alice.unwrap(await alice.wrap(handle, publicHandle, OAEP), privateHandle, AES, OAEP);
 });
 
-test('after ECDH has given a hidden key, no point and no copy of the private key gives a weaker one', async () => {
+test('under a derive template, no point and no copy of the private key gives a weaker key', async () => {
   const point = () =>
     generateKeyPairSync('ec', { namedCurve: 'prime256v1' }).publicKey.export({ format: 'raw-public' });
+  const DERIVE_TEMPLATE = nested({ ...AES, EXTRACTABLE: false, UNWRAP: false });
   for (const TOKEN of [true, false]) {
-    const { privateHandle } = await alice.pair('prime256v1', { TOKEN, DERIVE: true });
-    const copy = await alice.copy(privateHandle);
-    await alice.derive(privateHandle, point(), READABLE);
-    const peer = point();
-    await destroy(await alice.derive(privateHandle, peer, AES));
-    for (const parent of [privateHandle, copy])
-      for (const weaker of [READABLE, { EXTRACTABLE: true }, { ...AES, ...WRAPS }])
-        for (const each of [peer, point()])
-          await refused(alice.derive(parent, each, weaker), 'template-inconsistent');
-    await alice.derive(copy, peer, AES);
-    if (!TOKEN) await refused(alice.copy(privateHandle, STORED), 'prohibited');
+    const { privateHandle } = await alice.pair('prime256v1', { TOKEN, DERIVE: true, DERIVE_TEMPLATE });
+    await refused(alice.copy(privateHandle, { DERIVE_TEMPLATE: '' }), 'attribute-read-only');
+    await refused(alice.set(privateHandle, { DERIVE_TEMPLATE: '' }), 'attribute-read-only');
+    for (const parent of [privateHandle, await alice.copy(privateHandle, STORED)]) {
+      for (const weaker of [READABLE, { EXTRACTABLE: true }, WRAPS, GENERIC])
+        await refused(alice.derive(parent, point(), weaker), 'template-inconsistent');
+      await alice.derive(parent, point(), {});
+    }
   }
 });
 
@@ -317,7 +303,7 @@ test('a key of a key store has no other mechanism, and cannot be given one', asy
   await refused(alice.wrap(handle, handle), 'key-usage');
   await refused(alice.set(handle, { ENCRYPT: true }), 'prohibited');
   await refused(alice.copy(handle), 'prohibited');
-  const wrapping = await alice.secret(WRAPS);
+  const wrapping = await alice.secret({ ...WRAPS, UNWRAP_TEMPLATE: nested(AES) });
   await refused(alice.unwrap(await alice.wrap(handle, wrapping), wrapping, GENERIC), 'template-inconsistent');
 });
 

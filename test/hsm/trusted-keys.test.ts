@@ -2,9 +2,10 @@
 import assert from 'node:assert/strict';
 import { generateKeyPairSync, randomBytes } from 'node:crypto';
 import { after, before, test } from 'node:test';
-import { type AttributeValues, encodeTemplate, templateOf } from '../../src/hsm/protocol/attributes.ts';
+import { decodeReceipt } from '../../src/hsm/protocol/receipts.ts';
+import { keyProtections } from '../../src/hsm/protocol/values.ts';
 import { ADMIN, refusal, TestCluster } from '../support/hsm-cluster.ts';
-import { AES, componentsOf, OAEP, ObjectClient, READABLE, WRAPS } from '../support/hsm-objects.ts';
+import { AES, componentsOf, nested, OAEP, ObjectClient, READABLE, WRAPS } from '../support/hsm-objects.ts';
 
 const cluster = new TestCluster();
 const STORED = { TOKEN: true } as const;
@@ -22,7 +23,6 @@ const refused = async (call: Promise<unknown>, code: string) => assert.equal(awa
 const trust = (handle: string, trusted = true, by = admin) =>
   by.connection.call('trustKey', { handle, template: [], trusted });
 const destroy = (handle: string) => alice.connection.call('deleteKey', { handle });
-const nested = (values: AttributeValues) => encodeTemplate(templateOf(values));
 
 test('a key with CKA_WRAP_WITH_TRUSTED leaves only under a trusted key, and keeps that rule when it returns', async () => {
   const handle = await alice.secret({ ...READABLE, WRAP_WITH_TRUSTED: true });
@@ -80,4 +80,32 @@ test('the templates of a wrapping key are enforced, and cannot be changed', asyn
   const wrapped = await alice.wrap(await alice.secret({ EXTRACTABLE: true, LABEL: 'leaves' }), wrapping);
   await refused(alice.unwrap(wrapped, wrapping, { ...AES, EXTRACTABLE: true }), 'template-inconsistent');
   await refused(alice.set(wrapping, { UNWRAP_TEMPLATE: '' }), 'attribute-read-only');
+});
+
+test('the HSM and its receipts say which promise holds for a key', async () => {
+  const protection = async (handle: string) =>
+    keyProtections[(await alice.connection.call('describeProtection', { handle })).protection];
+  const trusted = await alice.secret({ ...STORED, ...WRAPS });
+  await trust(trusted);
+  const bound = await alice.secret({ ...STORED, EXTRACTABLE: true, WRAP_WITH_TRUSTED: true });
+  const late = await alice.secret({ ...STORED, EXTRACTABLE: true });
+  await alice.set(late, { WRAP_WITH_TRUSTED: true });
+  const imported = await alice.create({ ...AES, ...STORED, WRAP_WITH_TRUSTED: true, VALUE: randomBytes(32) });
+  assert.deepEqual(
+    await Promise.all(
+      [trusted, bound, await alice.copy(bound), late, await alice.copy(late), imported].map(protection),
+    ),
+    ['never-leaves', 'trusted-wrap', 'trusted-wrap', 'as-its-blob', 'as-its-blob', 'as-its-blob'],
+  );
+  for (const [handle, expected] of [
+    [bound, true],
+    [late, undefined],
+  ] as const) {
+    await alice.wrap(handle, trusted);
+    const stated = (await alice.receipts(handle)).map((each) => JSON.parse(decodeReceipt(each).statement));
+    assert.deepEqual(
+      stated.map(({ isTrustedWrap }) => isTrustedWrap),
+      [expected],
+    );
+  }
 });

@@ -4,6 +4,7 @@ import type { HsmConnection } from '../../src/hsm/client/connection.ts';
 import {
   type AttributeName,
   type AttributeValues,
+  encodeTemplate,
   templateOf,
   valueIn,
 } from '../../src/hsm/protocol/attributes.ts';
@@ -19,6 +20,9 @@ export const KWP: Mechanism = { type: CKM.AES_KEY_WRAP_KWP };
 export const SHA256 = { hash: CKM.SHA256, mgf: CKG.MGF1_SHA256 } as const;
 export const OAEP: Mechanism = { type: CKM.RSA_PKCS_OAEP, ...SHA256 };
 export const RSA_AES: Mechanism = { type: CKM.RSA_AES_KEY_WRAP, ...SHA256 };
+
+/** Returns the value of an attribute such as CKA_UNWRAP_TEMPLATE. */
+export const nested = (values: AttributeValues): Buffer => encodeTemplate(templateOf(values));
 
 export const onCurve = (curve: Curve): AttributeValues => ({
   KEY_TYPE: curve === 'ed25519' ? CKK.EC_EDWARDS : CKK.EC,

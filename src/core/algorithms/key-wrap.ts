@@ -7,10 +7,12 @@ import {
   constants,
   createCipheriv,
   createDecipheriv,
+  createHash,
   type KeyObject,
   privateDecrypt,
   publicEncrypt,
   randomBytes,
+  timingSafeEqual,
 } from 'node:crypto';
 import { modulusSize } from './rsa-signatures.ts';
 
@@ -28,6 +30,8 @@ const modes = {
 type Mode = keyof typeof modes;
 
 const TEMPORARY_KEY_SIZE = 32;
+/** 192 random bits are far more than the strength of RSA-4096. The rest of a temporary key is its mark. */
+const RANDOM_SIZE = 24;
 const padding = constants.RSA_PKCS1_OAEP_PADDING;
 
 const cipherOf = (mode: Mode, key: KeyObject | Buffer): string =>
@@ -68,9 +72,24 @@ export function decryptOaep(
   }
 }
 
+const markOf = (key: Uint8Array): Buffer =>
+  createHash('sha256')
+    .update('lockholm/rsa-aes-temporary-key/1')
+    .update(key.subarray(0, RANDOM_SIZE))
+    .digest()
+    .subarray(RANDOM_SIZE);
+
+/**
+ * Whether `wrapRsaAes` made this key. Its output begins with an ordinary OAEP ciphertext. Unwrapped alone, that would
+ * give a key which decrypts the rest, whatever a template says. Another key has the mark with a probability of 2^-64.
+ */
+export const isTemporaryKey = (key: Uint8Array): boolean =>
+  key.length === TEMPORARY_KEY_SIZE && timingSafeEqual(markOf(key), key.subarray(RANDOM_SIZE));
+
 /** Encrypts a new AES-256 key with RSAES-OAEP, and wraps the material under that key with padding. */
 export function wrapRsaAes(key: KeyObject, oaep: OaepParameters, material: Uint8Array): Buffer {
   const aesKey = randomBytes(TEMPORARY_KEY_SIZE);
+  markOf(aesKey).copy(aesKey, RANDOM_SIZE);
   const wrapped = Buffer.concat([encryptOaep(key, oaep, aesKey), wrapAes('kwp', aesKey, material)]);
   aesKey.fill(0);
   return wrapped;

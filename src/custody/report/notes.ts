@@ -23,6 +23,7 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
   ...(found.kind === 'hsm-cluster'
     ? [
         'This is about all keys in its HSMs that are not on record as having left them. Each key that left, or was brought in, is judged separately, together with its copies.',
+        'Among them, a key that was generated as not extractable never leaves (never-leaves). The owner of any other can export it. To see which is which: lockholm hsm key list',
         'It is not about session keys that applications import, unwrap, derive or create as readable, and may omit those that they wrap: the HSMs keep no complete record of those.',
       ]
     : []),
@@ -177,7 +178,7 @@ const soleHolderHint = ({ id }: MaterialHistory): string =>
   `If only one party has it, declare: ${soleHolderAdvice(id)}.`;
 
 const untracedExportNote = (
-  { hsmId, time, publicKeyHash, isInClear }: HsmExport,
+  { hsmId, time, publicKeyHash, isInClear, isTrustedWrap }: HsmExport,
   material: MaterialHistory,
 ): string =>
   isInClear
@@ -186,7 +187,12 @@ const untracedExportNote = (
         publicKeyHash === undefined
           ? 'another key of the HSMs'
           : `the public key with SHA-256 ${publicKeyHash}`
-      }, and it was not imported into this server: whoever can unwrap it has the key. ${soleHolderHint(material)}`;
+      }, and it was not imported into this server: whoever can unwrap it has the key. ${isTrustedWrap ? TRUSTED_WRAP : AS_ITS_BLOB} ${soleHolderHint(material)}`;
+
+const TRUSTED_WRAP =
+  'It leaves only under keys that an administrator trusts, and comes back into these HSMs only as their templates say (trusted-wrap).';
+const AS_ITS_BLOB =
+  'It is as safe as the wrapped copy and the unwrapping key (as-its-blob): unless an unwrap template forbids it, a user of that key can unwrap the copy as a readable key of any type, and the receipts of this key do not show that.';
 
 const unreachableClusters = ({ holdings, silent }: Collected): readonly string[] =>
   holdings.flatMap(({ cluster }) => (cluster.extractable ? (silent.get(cluster.id) ?? []) : []));

@@ -142,13 +142,13 @@ export const kinds = {
   },
   /** Keyed by `<handle>/<user>`. */
   share: { number: 6, value: struct({}) },
-  /** Keyed by `<handle>/<hash of the wrapped bytes>`. Never removed. */
+  /** Keyed by `<handle>/<hash of the wrapped bytes>`. Only keys/receipt-quota.ts removes one. */
   export: { number: 7, value: struct({ receipt: bytes }) },
   /** One object with id `device`, in a cluster whose keys are in a device. `pin` is empty after it was refused. */
   device: { number: 8, value: struct({ name: text, pin: text }) },
   /** Keyed by `<handle>/<type in decimal>`: the value of an attribute that was changed after the key's creation. */
   attribute: { number: 9, value: struct({ value: bytes }) },
-  /** Keyed by `<hash of key material>/<scope>/<name>` (keys/restrictions.ts). Never removed. */
+  /** Keyed by `<hash of key material>/<scope>/<name>` (keys/earlier-rules.ts). No longer written. */
   restriction: { number: 10, value: struct({}) },
   /** Not replicated: one object with id `identity`. */
   identity: { number: 128, value: struct({ key: privateKey, certificate: text }) },

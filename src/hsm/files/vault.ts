@@ -82,6 +82,11 @@ export class Vault {
     return count;
   }
 
+  /** Like `count`, but includes removed objects, so it never decreases. */
+  countEver(kind: KindName): number {
+    return this.#objectsOf(kind).size;
+  }
+
   /** The last change of an HSM that is stored here. */
   sequence(origin: string): number {
     return this.#sequences.get(origin) ?? 0;

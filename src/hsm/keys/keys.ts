@@ -6,20 +6,17 @@ import { fromTemplate, isSet, numberOf } from '../objects/attributes.ts';
 import { isSecretSize, publicKeyOf } from '../objects/material.ts';
 import { type HsmObject, hasSecret, objectOf } from '../objects/object.ts';
 import { HsmError } from '../protocol/errors.ts';
-import { decodeReceipt, type ExportStatement } from '../protocol/receipts.ts';
 import {
   type KeyOrigin,
+  type KeyProtection,
   type KeyUsage,
   keyOrigins,
   keyUsages,
-  MAX_EXPORTS,
-  MAX_EXPORTS_OF_KEY,
   MAX_KEYS,
-  MAX_ROUTINE_EXPORTS,
-  MAX_ROUTINE_EXPORTS_OF_KEY,
 } from '../protocol/values.ts';
 import type { UnlockedHsm } from '../unlocked-hsm.ts';
 import type { Session } from '../users/sessions.ts';
+import { convertedTemplate } from './earlier-rules.ts';
 
 const HANDLE_SIZE = 8;
 const LINEAGE_SIZE = 16;
@@ -33,8 +30,8 @@ export interface NewKey extends Pick<Key, 'label' | 'extractable' | 'material' |
 
 /** Looks up objects in the vault and in sessions, and enforces ownership, sharing and quotas. */
 export class Keys {
-  /** The material of session keys that were exported without a stored receipt. They MUST NOT become stored keys. */
-  readonly leftUnrecorded = new WeakSet<Material>();
+  /** The material of session keys that were exported, and whether every such export got a stored receipt. */
+  readonly leftSession = new WeakMap<Material, boolean>();
   readonly #hsm: UnlockedHsm;
   readonly #resolved = new WeakMap<Key, HsmObject>();
 
@@ -81,11 +78,16 @@ export class Keys {
     return [...this.#hsm.vault.entries('key')].map(([handle, key]) => this.#resolve(handle, key));
   }
 
+  /** Returns the objects of all users and sessions. */
+  all(): readonly HsmObject[] {
+    return [...this.allStored(), ...this.#hsm.parts.sessions.objects()];
+  }
+
   /** Returns the keys of all users and sessions that have this material, or are the other half of its pair. */
   withMaterial(material: KeyObject): readonly HsmObject[] {
     const wanted = publicKeyOf(material);
     const candidates = [checkValue(material, CKK.AES), checkValue(material, CKK.GENERIC_SECRET)];
-    return this.#all().filter(
+    return this.all().filter(
       (each) =>
         candidates.some((candidate) => candidate.equals(each.checkValue)) &&
         publicKeyOf(inSoftware(each)).equals(wanted) &&
@@ -95,7 +97,7 @@ export class Keys {
 
   /** Returns the handles of all objects that are copies of one another. */
   withLineage(lineage: string): readonly string[] {
-    return this.#all().flatMap((each) => (each.lineage === lineage ? each.handle : []));
+    return this.all().flatMap((each) => (each.lineage === lineage ? each.handle : []));
   }
 
   /** Whether the key is a session key without a stored copy. */
@@ -106,6 +108,20 @@ export class Keys {
   /** Whether an administrator has ever set or cleared CKA_TRUSTED of the key or of its public half. */
   wasEverTrusted({ handle }: HsmObject): boolean {
     return this.#hsm.vault.get('attribute', `${handle}/${CKA.TRUSTED}`) !== undefined;
+  }
+
+  /** Returns what is promised about a secret or private key. An attribute that was set later promises nothing. */
+  protectionOf(key: HsmObject): KeyProtection {
+    if (key.neverExtractable) return 'never-leaves';
+    const first = this.#hsm.vault.get('key', key.extension?.original || key.handle)?.extension;
+    const isBound = isSet(fromTemplate(first?.attributes ?? []), 'WRAP_WITH_TRUSTED') && !first?.original;
+    return isBound && !wasOutside(key) ? 'trusted-wrap' : 'as-its-blob';
+  }
+
+  /** Whether a stored copy of the key would lack the receipt of an export. */
+  lacksReceipts(key: HsmObject): boolean {
+    const wereStored = this.leftSession.get(key.material);
+    return wereStored !== undefined && (!wereStored || this.exports(receiptPrefix(key)).length === 0);
   }
 
   /** Throws `full` unless the cluster has room for this many more objects. */
@@ -126,32 +142,6 @@ export class Keys {
   /** Returns the users that have a stored share of the key, even if its usage forbids sharing. */
   sharees(handle: string): readonly string[] {
     return this.#withPrefix('share', `${handle}/`).map(([id]) => id.slice(handle.length + 1));
-  }
-
-  /** Throws `full`. Receipts are never deleted and must fit into a backup, so their number is limited. */
-  requireExportQuota(key: HsmObject): void {
-    if (
-      this.exports(receiptPrefix(key)).length >= MAX_EXPORTS_OF_KEY ||
-      this.#hsm.vault.count('export') >= MAX_EXPORTS
-    )
-      throw new HsmError(
-        'full',
-        'a key has at most 100 stored receipts, and a cluster 10,000: wrap it under a key that it was wrapped under before',
-      );
-  }
-
-  /**
-   * Whether to store the receipt of an export. Applications wrap session keys, or one key for one recipient, without end.
-   * Such receipts change no custody report, so only the first ones are stored. The audit log has them all.
-   */
-  needsStoredReceipt(key: HsmObject, to: Recipient): boolean {
-    const earlier = this.exports(receiptPrefix(key));
-    if (earlier.length < MAX_ROUTINE_EXPORTS_OF_KEY && this.#hsm.vault.count('export') < MAX_ROUTINE_EXPORTS)
-      return true;
-    const isRepeated = earlier.some(
-      (receipt) => recipientOf(JSON.parse(decodeReceipt(receipt).statement)) === recipientOf(to),
-    );
-    return !isRepeated && !this.isTransient(key);
   }
 
   /** Returns the export receipts with a `receiptPrefix`, in the order in which this HSM stored them. */
@@ -175,10 +165,6 @@ export class Keys {
       .slice(0, MAX_FROM_OUTSIDE_AT_ONCE);
   }
 
-  #all(): readonly HsmObject[] {
-    return [...this.allStored(), ...this.#hsm.parts.sessions.objects()];
-  }
-
   #stored(handle: string, user: string): HsmObject {
     const key = this.#hsm.vault.get('key', handle);
     const object = key && this.#resolve(handle, key);
@@ -196,7 +182,9 @@ export class Keys {
       const found = this.#hsm.vault.get('attribute', `${handle}/${type}`);
       return found === undefined ? [] : { type, value: found.value };
     });
-    const object = objectOf(handle, key, fromTemplate(changed));
+    const declared = objectOf(handle, key, fromTemplate(changed));
+    const converted = convertedTemplate(this.#hsm.vault, declared);
+    const object = { ...declared, attributes: new Map([...declared.attributes, ...converted]) };
     this.#resolved.set(key, object);
     return object;
   }
@@ -220,9 +208,6 @@ export class Keys {
     return isShareable(key) && this.#hsm.vault.get('share', `${key.handle}/${user}`) !== undefined;
   }
 }
-
-type Recipient = Pick<ExportStatement, 'wrappingHandle' | 'wrappingKey'>;
-const recipientOf = ({ wrappingKey, wrappingHandle }: Recipient): string => wrappingKey ?? wrappingHandle;
 
 const byHandle = (a: { handle: string }, b: { handle: string }): number => (a.handle < b.handle ? -1 : 1);
 

@@ -1,5 +1,6 @@
 /** Every way in which key material enters or leaves a cluster. Nothing else adds a key, or exports one to a client. */
 import { createHash, type KeyObject } from 'node:crypto';
+import { isTemporaryKey } from '../../core/algorithms/key-wrap.ts';
 import type { Key } from '../files/objects.ts';
 import { type Attributes, isSet, matches, nested, toTemplate } from '../objects/attributes.ts';
 import { cipherFor } from '../objects/ciphers.ts';
@@ -15,7 +16,6 @@ import type { ExportStatement } from '../protocol/receipts.ts';
 import { keyOrigins, keyUsages } from '../protocol/values.ts';
 import type { Session } from '../users/sessions.ts';
 import { inSoftware, isStored, newHandle, receiptPrefix } from './keys.ts';
-import { restrictionsOf, type Wrapping } from './restrictions.ts';
 
 type HowExported = Pick<ExportStatement, 'mechanism' | 'wrappingHandle' | 'wrappingKey' | 'wrapped'>;
 
@@ -110,7 +110,6 @@ export async function wrap(
   material.fill(0);
   if (wrapped === undefined) throw new HsmError('key-size', 'this mechanism cannot wrap a key of this size');
   const { key: under } = permitted;
-  await parts.restrictions.wrap(object, wrapping, { mechanism, wrapped });
   const receipt = await recordExport(parts, session, 'WRAP_KEY', object, {
     mechanism: cipher.name ?? '',
     wrappingHandle,
@@ -149,7 +148,7 @@ export async function reveal(
 }
 
 async function recordExport(
-  { hsm, keys }: Hsm,
+  { hsm, keys, receipts }: Hsm,
   { user }: Session,
   opcode: Opcode,
   object: HsmObject,
@@ -158,15 +157,20 @@ async function recordExport(
   const id = receiptPrefix(object) + how.wrapped;
   // If the same bytes left before, the first receipt stays.
   const isKnown = hsm.vault.get('export', id) !== undefined;
-  const isToStore = !isKnown && keys.needsStoredReceipt(object, how);
-  if (isToStore) keys.requireExportQuota(object);
-  else if (!isKnown && keys.isTransient(object)) keys.leftUnrecorded.add(object.material);
+  const isToStore = !isKnown && receipts.isToStore(object, how);
+  if (isToStore) receipts.requireRoom(object);
+  if (keys.isTransient(object))
+    keys.leftSession.set(
+      object.material,
+      (isKnown || isToStore) && keys.leftSession.get(object.material) !== false,
+    );
   // Every member must store the receipt, because any one of them may outlive the others.
   hsm.requireAllMembers();
   const { wrappingKey: _, ...details } = how;
   const audit = hsm.audit.write(opcode, { user, key: object.handle, details });
   const usage = valueAt(keyUsages, object.usage, 'usage');
-  const receipt = hsm.receipt({ type: 'export', ...statedKey(object), user, audit, usage, ...how });
+  const bound = keys.protectionOf(object) === 'trusted-wrap' && ({ isTrustedWrap: true } as const);
+  const receipt = hsm.receipt({ type: 'export', ...statedKey(object), user, audit, usage, ...how, ...bound });
   const missed = await hsm.commit(() => {
     if (isToStore) hsm.vault.put('export', id, { receipt });
   });
@@ -183,28 +187,9 @@ export function unwrap(
 ): KeyObject {
   const cipher = cipherFor(permit(wrapping, 'UNWRAP', mechanism), mechanism, 'UNWRAP');
   const bytes = wrapped.length <= MAX_WRAPPED ? cipher.decrypt(wrapped) : undefined;
-  const material = bytes && parse(bytes);
+  const material = bytes && !isTemporaryKey(bytes) ? parse(bytes) : undefined;
   bytes?.fill(0);
   if (material === undefined)
     throw new HsmError('wrapped-key', 'the wrapped key does not unwrap to a key of this type');
   return material;
-}
-
-/** Adds an unwrapped key, unless the same material has, or had, another usage or stricter attributes. */
-export async function addUnwrapped(
-  parts: Hsm,
-  session: Session,
-  object: HsmObject,
-  wrapping: HsmObject,
-  how: Wrapping,
-): Promise<void> {
-  const satisfied = restrictionsOf(object);
-  const present = parts.keys.withMaterial(inSoftware(object)).flatMap(restrictionsOf);
-  if (!present.every((name) => satisfied.includes(name)))
-    throw new HsmError(
-      'template-inconsistent',
-      'the HSM has this key already, with another usage or stricter attributes',
-    );
-  await parts.restrictions.unwrap(object, wrapping, how);
-  await addObjects(parts, session, 'UNWRAP_KEY', [object]);
 }

@@ -72,6 +72,12 @@ const usageOf = ({ usage }: Key): KeyUsage => keyUsages[usage] ?? 'kms';
 const readOnly = (name: AttributeName): HsmError =>
   attributeError('attribute-read-only', name, 'cannot be given this value');
 
+/** Returns the usage of a secret or private key with this template. */
+function usageFor(given: Attributes): KeyUsage {
+  const asks = (functions: readonly FlagName[]): boolean => functions.some((name) => isSet(given, name));
+  return asks(wrapFunctions) && !asks(dataFunctions) ? 'wrap' : 'data';
+}
+
 export interface NewObject {
   readonly owner: string;
   readonly origin: KeyOrigin;
@@ -82,13 +88,12 @@ export interface NewObject {
 
 /** Builds the record of a new object. Throws `attribute-type`, `attribute-value`, `attribute-read-only`, `template-inconsistent`. */
 export function newRecord({ owner, origin, material, given }: NewObject): Key {
-  const asks = (functions: readonly FlagName[]): boolean => functions.some((name) => isSet(given, name));
   const isPublic = material.type === 'public' || material.type === 'none';
   const stored = new Map(given);
   stored.delete('LABEL');
   const key = keyOf(owner, {
     label: textOf(given.get('LABEL')),
-    usage: isPublic ? 'public' : asks(wrapFunctions) && !asks(dataFunctions) ? 'wrap' : 'data',
+    usage: isPublic ? 'public' : usageFor(given),
     origin: origin === 'generated' && isReadable(given) ? 'readable' : origin,
     extractable: isPublic || isSet(given, 'EXTRACTABLE'),
     material,
@@ -105,6 +110,22 @@ export function newRecord({ owner, origin, material, given }: NewObject): Key {
       : attributeError('attribute-type', name, 'is not an attribute of this class');
   }
   return key;
+}
+
+/**
+ * Throws `template-inconsistent` unless a new key is as the template of its parent says. If the template describes a
+ * wrapping key, the caller must not add a function such as CKA_DECRYPT, which would open everything wrapped under it.
+ */
+export function requireImposed(object: HsmObject, imposed: Attributes): void {
+  const differing = [...imposed].find(([name, value]) => !isSame(object.attributes.get(name), value));
+  if (differing !== undefined)
+    throw attributeError(
+      'template-inconsistent',
+      differing[0],
+      'differs from the value that the parent key imposes',
+    );
+  if (usageFor(imposed) === 'wrap' && usageOf(object) !== 'wrap')
+    throw new HsmError('template-inconsistent', 'the parent key yields only keys for wrapping');
 }
 
 /** Returns the attributes that differ from the object's. Throws unless the owner may change all of them. */

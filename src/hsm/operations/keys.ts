@@ -3,15 +3,16 @@ import { createSecretKey } from 'node:crypto';
 import { recipientKey } from '../../core/public-key.ts';
 import { CKA } from '../../pkcs11/constants.ts';
 import type { Material } from '../files/objects.ts';
+import { hasLostRule } from '../keys/earlier-rules.ts';
 import { isShareable, isStored, keyOf, type NewKey, newHandle, receiptPrefix } from '../keys/keys.ts';
 import { AES_KEY_SIZE, newAesKey } from '../keys/message-cipher.ts';
-import { addObjects, addUnwrapped, newObject, statedKey, unwrap, wrap } from '../keys/transfers.ts';
+import { addObjects, newObject, statedKey, unwrap, wrap } from '../keys/transfers.ts';
 import { isSet, nested } from '../objects/attributes.ts';
 import { type HsmObject, objectOf } from '../objects/object.ts';
-import { changeable } from '../objects/rules.ts';
+import { changeable, requireImposed } from '../objects/rules.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { wrapMechanismsByName } from '../protocol/mechanisms.ts';
-import { keyUsages, LABEL, wrapMechanisms } from '../protocol/values.ts';
+import { keyProtections, keyUsages, LABEL, wrapMechanisms } from '../protocol/values.ts';
 import type { Session } from '../users/sessions.ts';
 import { type Hsm, type Operations, valueAt } from './operation.ts';
 
@@ -19,6 +20,7 @@ type Names =
   | 'generateKey'
   | 'findKeys'
   | 'describeKey'
+  | 'describeProtection'
   | 'deleteKey'
   | 'shareKey'
   | 'unshareKey'
@@ -86,6 +88,14 @@ export function keyOperations(parts: Hsm): Operations<Names> {
 
     describeKey: ({ handle }, session) => ({ key: keys.info(keys.visible(handle, session)) }),
 
+    describeProtection({ handle }, session) {
+      const key = keys.visible(handle, session);
+      return {
+        protection: keyProtections.indexOf(keys.protectionOf(key)),
+        hasLostRule: hasLostRule(vault, key),
+      };
+    },
+
     async deleteKey({ handle }, session) {
       const { user } = session;
       const key = keys.owned(handle, session);
@@ -98,7 +108,7 @@ export function keyOperations(parts: Hsm): Operations<Names> {
       const away = await hsm.commit(() => {
         for (const sharee of keys.sharees(handle)) vault.remove('share', `${handle}/${sharee}`);
         vault.remove('key', handle);
-        // These go last, so that an interruption does not leave a key without its restrictions.
+        // These go last, so that an interruption does not leave a key with weaker attributes.
         for (const id of changeable.map((name) => `${handle}/${CKA[name]}`))
           if (vault.get('attribute', id) !== undefined) vault.remove('attribute', id);
       });
@@ -149,7 +159,7 @@ export function keyOperations(parts: Hsm): Operations<Names> {
 
     async unwrapKey({ wrapped, wrappingHandle, mechanism, label, usage, extractable }, session) {
       const wrapping = keys.visible(wrappingHandle, session);
-      if (keys.wasEverTrusted(wrapping) || nested(wrapping.attributes, 'UNWRAP_TEMPLATE').size > 0)
+      if (keys.wasEverTrusted(wrapping))
         throw new HsmError(
           'key-usage',
           'the wrapping key imposes attributes, which this message cannot carry',
@@ -164,12 +174,13 @@ export function keyOperations(parts: Hsm): Operations<Names> {
         extractable,
       } as const;
       const object = plainKey(session, made, material);
-      await addUnwrapped(parts, session, object, wrapping, { mechanism: mechanismAt(mechanism), wrapped });
+      requireImposed(object, nested(wrapping.attributes, 'UNWRAP_TEMPLATE'));
+      await addObjects(parts, session, 'UNWRAP_KEY', [object]);
       return { key: keys.info(object) };
     },
 
     listExports({ handle }, session) {
-      // Receipts stay after the key is deleted. Its owner is unknown then, and they contain no secret, so any user
+      // Receipts may stay after the key is deleted. Its owner is unknown then, and they contain no secret, so any user
       // may read them.
       const exists = session.objects.has(handle) || vault.get('key', handle) !== undefined;
       return { receipts: keys.exports(receiptPrefix(exists ? keys.owned(handle, session) : { handle })) };

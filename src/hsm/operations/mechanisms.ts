@@ -2,7 +2,7 @@
 import { createSecretKey, diffieHellman } from 'node:crypto';
 import { CKD_NULL, CKK, CKO } from '../../pkcs11/constants.ts';
 import { isStored } from '../keys/keys.ts';
-import { addObjects, addUnwrapped, newObject, unwrap, wrap } from '../keys/transfers.ts';
+import { addObjects, newObject, unwrap, wrap } from '../keys/transfers.ts';
 import {
   attributeError,
   attributesOf,
@@ -16,7 +16,7 @@ import { MIN_SECRET_SIZE } from '../objects/generate.ts';
 import { curveOf, importPkcs8, importPoint, isSecretSize } from '../objects/material.ts';
 import { isReadable } from '../objects/object.ts';
 import { requireParameter } from '../objects/parameters.ts';
-import { type KeyFunction, newRecord, type Permitted, permit } from '../objects/rules.ts';
+import { type KeyFunction, newRecord, type Permitted, permit, requireImposed } from '../objects/rules.ts';
 import { signerFor } from '../objects/signatures.ts';
 import { attributeName, encodeAttribute } from '../protocol/attributes.ts';
 import { HsmError } from '../protocol/errors.ts';
@@ -115,7 +115,7 @@ export function mechanismOperations(parts: Hsm): Operations<Names> {
         // PKCS #11 v3.1, section 6.3.17: truncation removes bytes from the leading end.
         const material = createSecretKey(secret.subarray(-size));
         const object = newObject(newRecord({ owner: session.user, origin: 'derived', material, given }));
-        await parts.restrictions.derive(object, parent);
+        requireImposed(object, nested(parent.attributes, 'DERIVE_TEMPLATE'));
         await addObjects(parts, session, 'DERIVE_KEY', [object]);
         return { handle: object.handle };
       } finally {
@@ -137,7 +137,8 @@ export function mechanismOperations(parts: Hsm): Operations<Names> {
         return isSecretSize(keyType, bytes.length) ? createSecretKey(bytes) : undefined;
       });
       const object = newObject(newRecord({ owner: session.user, origin: 'unwrapped', material, given }));
-      await addUnwrapped(parts, session, object, wrapping, { mechanism, wrapped });
+      requireImposed(object, nested(wrapping.attributes, 'UNWRAP_TEMPLATE'));
+      await addObjects(parts, session, 'UNWRAP_KEY', [object]);
       return { handle: object.handle };
     },
   };

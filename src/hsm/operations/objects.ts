@@ -140,10 +140,7 @@ export function objectOperations(parts: Hsm, rsa: RsaGenerator): Operations<Name
       const changes = new Map(changesTo(object, parseTemplate(template), true));
       if (object.attributes.has('TRUSTED')) changes.set('TRUSTED', encodeAttribute(false));
       const copy = withChanges(object, changes, newHandle());
-      if (
-        isStored(copy) &&
-        (parts.restrictions.areInMemory(object) || keys.leftUnrecorded.has(object.material))
-      )
+      if (isStored(copy) && keys.lacksReceipts(object))
         throw new HsmError('prohibited', 'a stored copy would lack the history of this session key');
       await addObjects(parts, session, 'COPY_OBJECT', [copy]);
       return { handle: copy.handle };

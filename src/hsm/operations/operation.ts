@@ -1,7 +1,7 @@
 /** The handlers of messages, and the audit log entries of refused ones. */
 import type { DeviceClient } from '../keys/device.ts';
 import type { Keys } from '../keys/keys.ts';
-import type { Restrictions } from '../keys/restrictions.ts';
+import type { ReceiptQuota } from '../keys/receipt-quota.ts';
 import type { Opcode } from '../protocol/audit.ts';
 import { HsmError } from '../protocol/errors.ts';
 import type { MessageName, ReplyOf, RequestOf } from '../protocol/messages.ts';
@@ -13,7 +13,7 @@ export interface Hsm {
   readonly hsm: UnlockedHsm;
   readonly users: Users;
   readonly keys: Keys;
-  readonly restrictions: Restrictions;
+  readonly receipts: ReceiptQuota;
   readonly device: DeviceClient;
 }
 

@@ -48,7 +48,8 @@ export const toHsm = {
   /**
    * Certificates are PEM, empty if there is none. `csr`: the cluster's, until it is initialized. `identity`: the
    * HSM's public key (SPKI, DER). `changes`: made by this HSM. `members`: the approved ones, including this HSM.
-   * `exports`: how often keys were wrapped out, plus the number of keys that `unwrapped` lists.
+   * `exports`: how often keys were wrapped out, plus the keys that `unwrapped` lists and the receipts that await
+   * `exportsRecorded`.
    */
   describe: define(
     2,
@@ -101,6 +102,8 @@ export const toHsm = {
   exports: define(13, struct({ after: text }), exportList),
   /** Secret and private keys of any origin but `generated`: at most 500, by handle, after the handle `after`. */
   unwrapped: define(14, struct({ after: text }), unwrappedList),
+  /** The server has durably recorded these receipts, so the HSM may remove those of deleted keys to free a quota. */
+  exportsRecorded: define(15, struct({ ids: list(text) }), empty),
   /** Makes an HSM that is `behind` active if it has these changes, which are as in `start`. */
   recheckOthers: define(20, struct({ others }), empty),
   /** Writes the counts of key uses and forgets every key. The process then ends. */

@@ -191,8 +191,16 @@ export const messages = {
     }),
     struct({ key: struct(keyInfo) }),
   ),
-  /** Receipts of all exports of the key, oldest first. They stay after the key is deleted. */
+  /** Receipts of all exports of the key, oldest first. They stay after its deletion, until a quota needs room. */
   listExports: define(39, 'crypto-user', 'active', struct(handle), struct({ receipts: list(bytes) })),
+  /** `protection` indexes keyProtections. `hasLostRule`: a rule of commit 3af76ff0 may no longer protect it. */
+  describeProtection: define(
+    40,
+    'crypto-user',
+    'active',
+    struct(handle),
+    struct({ protection: u8, hasLostRule: flag }),
+  ),
 
   // Operations on keys with usage `data`. The HSM generates a random 12-byte IV.
   encrypt: define(

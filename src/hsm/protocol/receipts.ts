@@ -48,6 +48,8 @@ export interface ExportStatement extends Stated, OfKey {
   /** SHA-256 of the public key (SPKI, DER); absent for an AES wrapping key. */
   readonly wrappingKey?: string;
   readonly wrapped: string;
+  /** The stored key was generated with CKA_WRAP_WITH_TRUSTED, so it has only ever left under trusted keys. */
+  readonly isTrustedWrap?: true;
 }
 /** The material was erased on the members `erased`. Members in `notReached` erase it when they are connected again. */
 export interface DeletionStatement extends Stated, OfKey {

@@ -51,6 +51,15 @@ export type KeyUsage = (typeof keyUsages)[number];
 export const keyOrigins = ['generated', 'unwrapped', 'imported', 'derived', 'readable'] as const;
 export type KeyOrigin = (typeof keyOrigins)[number];
 
+/**
+ * What the HSMs promise about a key (docs/decisions/hsm-objects.md).
+ * - `never-leaves`: it was generated as not extractable.
+ * - `trusted-wrap`: it was generated with CKA_WRAP_WITH_TRUSTED, and comes back only as the trusted key's template says.
+ * - `as-its-blob`: it is as safe as each wrapped copy, the key that unwraps that copy, and the place that it came from.
+ */
+export const keyProtections = ['never-leaves', 'trusted-wrap', 'as-its-blob'] as const;
+export type KeyProtection = (typeof keyProtections)[number];
+
 /** The RSA mechanisms are those of KMS for imports. AES key wrap is RFC 3394, with padding RFC 5649. */
 export const wrapMechanisms = [
   'RSAES_OAEP_SHA_256',
@@ -105,14 +114,15 @@ export const MAX_USERS = 1024;
 /** The stored objects of a cluster, including certificates. */
 export const MAX_KEYS = 3300;
 export const MAX_OBJECTS_OF_SESSION = 1024;
+export const MAX_SESSION_OBJECTS_OF_USER = 4096;
 export const MAX_SESSION_OBJECTS = 8192;
 /** The bytes of all attributes of an object. With MAX_KEYS and MAX_EXPORTS, a cluster must fit into a backup. */
 export const MAX_OBJECT_SIZE = 8 * 1024;
 export const MAX_LABEL_SIZE = 1024;
 export const MAX_EXPORTS = 10_000;
 export const MAX_EXPORTS_OF_KEY = 100;
-/** Receipts that tell the custody report nothing new are stored only while the cluster, and the key, have fewer. */
-export const MAX_ROUTINE_EXPORTS = 2000;
+export const MAX_EXPORTS_OF_USER = 1000;
+/** Receipts that tell the custody report nothing new are stored only while the user, and the key, have fewer. */
+export const MAX_ROUTINE_EXPORTS_OF_USER = 200;
 export const MAX_ROUTINE_EXPORTS_OF_KEY = 10;
-export const MAX_RESTRICTIONS = 40_000;
 export const MAX_SESSIONS = 900;

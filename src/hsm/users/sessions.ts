@@ -1,7 +1,12 @@
 /** The users that are logged in on this HSM. A session belongs to one connection, and to one password of its user. */
 import type { HsmObject } from '../objects/object.ts';
 import { HsmError } from '../protocol/errors.ts';
-import { MAX_OBJECTS_OF_SESSION, MAX_SESSION_OBJECTS, type UserRole } from '../protocol/values.ts';
+import {
+  MAX_OBJECTS_OF_SESSION,
+  MAX_SESSION_OBJECTS,
+  MAX_SESSION_OBJECTS_OF_USER,
+  type UserRole,
+} from '../protocol/values.ts';
 
 export interface Session {
   readonly user: string;
@@ -43,10 +48,17 @@ export class Sessions {
 
   /** Throws `full` unless the session may have this many more objects. */
   requireQuota(session: Session, more: number): void {
-    let total = more;
-    for (const { objects } of this.#open) total += objects.size;
-    if (session.objects.size + more > MAX_OBJECTS_OF_SESSION || total > MAX_SESSION_OBJECTS)
-      throw new HsmError('full', 'a login has at most 1,024 session objects, and an HSM 8,192');
+    let [total, ofUser] = [more, more];
+    for (const { user, objects } of this.#open) {
+      total += objects.size;
+      if (user === session.user) ofUser += objects.size;
+    }
+    if (
+      session.objects.size + more > MAX_OBJECTS_OF_SESSION ||
+      ofUser > MAX_SESSION_OBJECTS_OF_USER ||
+      total > MAX_SESSION_OBJECTS
+    )
+      throw new HsmError('full', 'a login has at most 1,024 session objects, a user 4,096, and an HSM 8,192');
   }
 
   count(user: string): number {

@@ -56,6 +56,8 @@ export interface Export extends ExportedKey {
   readonly publicKeyHash?: string;
   /** Set if its owner read it instead of wrapping it. */
   readonly isInClear?: true;
+  /** The key has only ever left under trusted keys. */
+  readonly isTrustedWrap?: true;
 }
 const exportTable = lineageTable.as<Export>();
 

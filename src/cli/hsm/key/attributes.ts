@@ -6,6 +6,7 @@ import {
   attributeKind,
   attributeName,
   decodeNumber,
+  decodeTemplate,
   type Template,
 } from '../../../hsm/protocol/attributes.ts';
 import { curves } from '../../../hsm/protocol/mechanisms.ts';
@@ -99,6 +100,16 @@ export function showAttributes(attributes: Template): Readonly<Record<string, st
     }),
   );
 }
+
+/** Returns the nested templates that are not empty, such as `unwrap-template`. */
+export const showTemplates = (attributes: Template) =>
+  Object.fromEntries(
+    attributes.flatMap(({ type, value }) => {
+      const name = attributeName(type);
+      if (name === undefined || attributeKind(type) !== 'template' || value.length === 0) return [];
+      return [[wordFor(name), showAttributes(decodeTemplate(value))] as const];
+    }),
+  );
 
 function showValue(name: AttributeName, value: Buffer): string | number | boolean {
   const kind = attributeKind(CKA[name]);

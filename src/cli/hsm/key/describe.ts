@@ -2,14 +2,23 @@
 
 import type { HsmConnection } from '../../../hsm/client/connection.ts';
 import type { messages } from '../../../hsm/protocol/messages.ts';
-import { type KeyUsage, keyOrigins, keyUsages } from '../../../hsm/protocol/values.ts';
+import {
+  type KeyProtection,
+  type KeyUsage,
+  keyOrigins,
+  keyProtections,
+  keyUsages,
+} from '../../../hsm/protocol/values.ts';
 import type { FieldType } from '../../../wire/codec.ts';
 import { printFacts, printTable } from '../../output.ts';
 import type { Answer } from '../answer.ts';
-import { showAttributes } from './attributes.ts';
+import { showAttributes, showTemplates } from './attributes.ts';
 
 export type KeyInfo = FieldType<typeof messages.describeKey.reply>['key'] & {
   readonly attributes: ReturnType<typeof showAttributes>;
+  readonly protection: KeyProtection;
+  readonly hasLostRule: boolean;
+  readonly templates: ReturnType<typeof showTemplates>;
 };
 
 /** Formats a key handle as cloudhsm-cli does. */
@@ -17,11 +26,19 @@ export const keyReference = (handle: string): string => `0x${handle}`;
 
 /** Reads the description and the attributes of a key. */
 export async function describeKey(connection: HsmConnection, handle: string): Promise<KeyInfo> {
-  const [{ key }, { attributes }] = await Promise.all([
+  const [{ key }, { attributes }, { protection, hasLostRule }] = await Promise.all([
     connection.call('describeKey', { handle }),
     connection.call('getAttributes', { handle, types: [] }),
+    connection.call('describeProtection', { handle }),
   ]);
-  return { ...key, checkValue: Buffer.from(key.checkValue), attributes: showAttributes(attributes) };
+  return {
+    ...key,
+    checkValue: Buffer.from(key.checkValue),
+    attributes: showAttributes(attributes),
+    templates: showTemplates(attributes),
+    protection: keyProtections[protection] ?? 'as-its-blob',
+    hasLostRule,
+  };
 }
 
 const usageOf = ({ usage }: KeyInfo): KeyUsage => keyUsages[usage] ?? 'data';
@@ -38,8 +55,11 @@ export function keyData(key: KeyInfo) {
     attributes: {
       'check-value': `0x${Buffer.from(key.checkValue).toString('hex')}`,
       ...key.attributes,
+      ...key.templates,
       usage: usageOf(key),
     },
+    ...(usageOf(key) !== 'public' && { protection: key.protection }),
+    ...(key.hasLostRule && { 'lost-rule': true }),
     origin: originOf(key),
     created: new Date(key.created).toISOString(),
     lineage: key.lineage,
@@ -66,10 +86,12 @@ function exportStatus(key: KeyInfo): string {
   return key.neverExtractable ? 'never' : 'no';
 }
 
+const protectionOf = (key: KeyInfo): string => (usageOf(key) === 'public' ? '-' : key.protection);
+
 /** Prints a table with one row per key. */
 export const printKeys = (keys: readonly KeyInfo[]): void =>
   printTable(
-    ['KEY', 'LABEL', 'FOR', 'OWNER', 'SHARED WITH', 'LEAVES', 'USES', 'TYPE'],
+    ['KEY', 'LABEL', 'FOR', 'OWNER', 'SHARED WITH', 'LEAVES', 'USES', 'PROTECTION', 'TYPE'],
     keys.map((key) => [
       keyReference(key.handle),
       key.label,
@@ -78,6 +100,7 @@ export const printKeys = (keys: readonly KeyInfo[]): void =>
       key.sharedWith.join(',') || '-',
       exportStatus(key),
       String(key.uses),
+      protectionOf(key),
       typeOf(key),
     ]),
   );
@@ -95,6 +118,16 @@ export function printKey(key: KeyInfo): void {
     ['lineage', key.lineage],
     ['check value', Buffer.from(key.checkValue).toString('hex')],
     ['leaves', exportStatus(key)],
+    ['protection', protectionOf(key)],
+    ...Object.entries(key.templates).map(
+      ([name, imposed]) =>
+        [
+          name,
+          Object.entries(imposed)
+            .map((each) => each.join('='))
+            .join(' '),
+        ] as const,
+    ),
     ['uses', `${key.uses} on this HSM`],
   ]);
 }

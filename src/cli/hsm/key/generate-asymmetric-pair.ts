@@ -8,9 +8,9 @@ import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts
 import { parseCount } from '../number.ts';
 import { attributesOption, curveNames } from './attributes.ts';
 import { describeKey, keyData, printKey } from './describe.ts';
-import { storedTemplate } from './new-key.ts';
+import { safeTemplates, storedTemplate, type TemplateOptions, templateOption } from './new-key.ts';
 
-interface Options extends LoginOptions {
+interface Options extends LoginOptions, TemplateOptions {
   readonly publicLabel: string;
   readonly privateLabel: string;
   readonly publicAttributes?: AttributeValues;
@@ -25,7 +25,8 @@ export function registerGenerateAsymmetricPair(key: Command): void {
     .command('rsa')
     .description('generate an RSA key pair')
     .option('--modulus-size-bits <bits>', '2048 to 4096, in steps of 256', parseCount, 2048)
-    .option('--public-exponent <number>', 'an odd number, at least 65537', parseCount, 65_537);
+    .option('--public-exponent <number>', 'an odd number, at least 65537', parseCount, 65_537)
+    .addOption(templateOption('unwrap'));
   setAnswerAction(
     addPairOptions(rsa),
     (options: Options & { modulusSizeBits: number; publicExponent: number }) =>
@@ -39,7 +40,8 @@ export function registerGenerateAsymmetricPair(key: Command): void {
     .description('generate a key pair on an elliptic curve')
     .addOption(
       new Option('--curve <name>', 'the curve').choices(Object.keys(curveNames)).makeOptionMandatory(),
-    );
+    )
+    .addOption(templateOption('derive'));
   setAnswerAction(addPairOptions(ec), (options: Options & { curve: keyof typeof curveNames }) =>
     generate(options, options.curve === 'ed25519' ? CKM.EC_EDWARDS_KEY_PAIR_GEN : CKM.EC_KEY_PAIR_GEN, {
       EC_PARAMS: curveNames[options.curve],
@@ -64,7 +66,8 @@ function generate(options: Options, mechanism: number, parameters: AttributeValu
   // OpenSSH and Java find the private key by the id of the public one. Among keys without an id they take any.
   const ID = privateAttributes?.ID ?? publicAttributes?.ID ?? takeRandom(ID_SIZE);
   const publicTemplate = storedTemplate(options.publicLabel, { ID, ...publicAttributes, ...parameters });
-  const privateTemplate = storedTemplate(options.privateLabel, { ID, ...privateAttributes });
+  const templates = safeTemplates(options, privateAttributes ?? {}, mechanism === CKM.EC_KEY_PAIR_GEN);
+  const privateTemplate = storedTemplate(options.privateLabel, { ID, ...privateAttributes, ...templates });
   return withUserSession(options, async ({ connection }) => {
     const made = await connection.call('generateKeyPair', { mechanism, publicTemplate, privateTemplate });
     const publicKey = await describeKey(connection, made.publicHandle);

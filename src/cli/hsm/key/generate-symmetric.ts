@@ -39,8 +39,9 @@ export function registerGenerateSymmetric(key: Command): void {
 
 /** Only `generateKey` creates keys for key stores, and keys in a device. */
 async function generate(connection: HsmConnection, mechanism: number, options: Options): Promise<string> {
-  const { keyLengthBytes: VALUE_LEN, attributes } = options;
-  if (mechanism === CKM.AES_KEY_GEN && VALUE_LEN === DEFAULT_LENGTH && attributes === undefined)
+  const { keyLengthBytes: VALUE_LEN, attributes, usage, unwrapTemplate } = options;
+  const hasDefaults = attributes === undefined && usage !== 'wrap' && unwrapTemplate === undefined;
+  if (mechanism === CKM.AES_KEY_GEN && VALUE_LEN === DEFAULT_LENGTH && hasDefaults)
     return (await connection.call('generateKey', newKeyFields(options))).key.handle;
   return (
     await connection.call('generateSecret', { mechanism, template: newKeyTemplate(options, { VALUE_LEN }) })

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { print } from '../../output.ts';
+import { print, printNotice } from '../../output.ts';
 import { setAnswerAction } from '../answer.ts';
 import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
 import { parseCount } from '../number.ts';
@@ -12,6 +12,12 @@ interface Options extends LoginOptions {
   readonly maxItems?: number;
   readonly startingToken?: number;
 }
+
+const lostRuleWarning = (references: readonly string[]): string =>
+  `WARNING: An earlier version remembered how keys had been protected. Only templates apply now, so these keys, or keys
+that they unwrap or derive, may come back weaker: ${references.join(' ')}
+See "Rules of earlier versions" in docs/use/hsm.md.
+`;
 
 export function registerList(key: Command): void {
   const command = key
@@ -27,6 +33,8 @@ export function registerList(key: Command): void {
     const all = await withUserSession(options, ({ connection }) => findKeys(connection, options.filter));
     const { startingToken: start = 0, maxItems = all.length } = options;
     const keys = all.slice(start, start + maxItems);
+    const weakened = keys.filter(({ hasLostRule }) => hasLostRule).map(({ handle }) => keyReference(handle));
+    if (weakened.length > 0) printNotice(lostRuleWarning(weakened));
     const short = keys.map(({ handle, label }) => ({
       'key-reference': keyReference(handle),
       attributes: { label },

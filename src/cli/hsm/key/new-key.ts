@@ -1,11 +1,22 @@
 /** Options of commands that create a key. */
 import { type Command, Option } from 'commander';
-import { type AttributeValues, type Template, templateOf } from '../../../hsm/protocol/attributes.ts';
+import {
+  type AttributeValues,
+  encodeTemplate,
+  type Template,
+  templateOf,
+} from '../../../hsm/protocol/attributes.ts';
 import { type KeyUsage, keyUsages } from '../../../hsm/protocol/values.ts';
+import { CKK } from '../../../pkcs11/constants.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
-import { attributesOption } from './attributes.ts';
+import { attributesOption, parseAttribute } from './attributes.ts';
 
-export interface NewKeyOptions {
+export interface TemplateOptions {
+  readonly unwrapTemplate?: AttributeValues;
+  readonly deriveTemplate?: AttributeValues;
+}
+
+export interface NewKeyOptions extends TemplateOptions {
   readonly label: string;
   readonly usage: KeyUsage;
   readonly extractable: boolean;
@@ -13,6 +24,30 @@ export interface NewKeyOptions {
 }
 
 const usages = keyUsages.filter((usage) => usage !== 'public');
+
+/** Returns `--unwrap-template` or `--derive-template`. */
+export const templateOption = (verb: 'unwrap' | 'derive'): Option =>
+  new Option(
+    `--${verb}-template <name=value...>`,
+    `fixed attributes of every key that it ${verb}s, such as key-type=aes (default: sensitive=true extractable=false)`,
+  ).argParser(parseAttribute);
+
+/**
+ * Returns the templates of a new key, with which the keys that it unwraps or derives never leave, unless the options
+ * say otherwise. Every private key on a curve gets one, because its owner can set CKA_DERIVE later.
+ */
+export function safeTemplates(
+  { unwrapTemplate, deriveTemplate }: TemplateOptions,
+  key: AttributeValues,
+  isOnCurve: boolean,
+): AttributeValues {
+  const safe = (given?: AttributeValues) =>
+    encodeTemplate(templateOf({ SENSITIVE: true, EXTRACTABLE: false, ...given }));
+  return {
+    ...((key.UNWRAP || key.WRAP || unwrapTemplate) && { UNWRAP_TEMPLATE: safe(unwrapTemplate) }),
+    ...((isOnCurve || deriveTemplate) && { DERIVE_TEMPLATE: safe(deriveTemplate) }),
+  };
+}
 
 /** Adds the options for a key's label, usage and attributes. Keys are not extractable by default. */
 export const addNewKeyOptions = (command: Command): Command =>
@@ -28,7 +63,8 @@ export const addNewKeyOptions = (command: Command): Command =>
     )
     .option('--extractable', 'allow exporting the key, wrapped under another key', false)
     .option('--no-extractable', 'it never leaves the cluster’s HSMs (the default)')
-    .addOption(attributesOption('--attributes', 'the key'));
+    .addOption(attributesOption('--attributes', 'the key'))
+    .addOption(templateOption('unwrap'));
 
 /** Converts the options to the fields of a request for an AES-256 key with default attributes. */
 export const newKeyFields = ({ label, usage, extractable }: NewKeyOptions) => ({
@@ -45,18 +81,11 @@ export function storedTemplate(label: string, values: AttributeValues = {}): Tem
 }
 
 /** Converts the options to a template. `fixed` describes the material. Throws a Failure for a key of a key store. */
-export function newKeyTemplate(
-  { label, usage, extractable, attributes }: NewKeyOptions,
-  fixed: AttributeValues,
-  isSecret = true,
-): Template {
+export function newKeyTemplate(options: NewKeyOptions, fixed: AttributeValues, isSecret = true): Template {
+  const { label, usage, extractable, attributes } = options;
   if (usage === 'kms')
     throw new Failure('A key for a key store is an AES-256 key without --attributes.', EXIT_USAGE);
   const wraps = usage === 'wrap' && { UNWRAP: true, ...(isSecret && { WRAP: true }) };
-  return storedTemplate(label, {
-    ...(extractable && { EXTRACTABLE: true }),
-    ...wraps,
-    ...attributes,
-    ...fixed,
-  });
+  const values = { ...(extractable && { EXTRACTABLE: true }), ...wraps, ...attributes, ...fixed };
+  return storedTemplate(label, { ...values, ...safeTemplates(options, values, fixed.KEY_TYPE === CKK.EC) });
 }

@@ -11,7 +11,13 @@ import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts
 import { describeKey, keyAnswer } from './describe.ts';
 import { filterOption, findOne, hasAttribute, type KeyFilter } from './key-filter.ts';
 import { type HashOptions, registerWrappings } from './mechanisms.ts';
-import { addNewKeyOptions, type NewKeyOptions, newKeyFields, newKeyTemplate } from './new-key.ts';
+import {
+  addNewKeyOptions,
+  type NewKeyOptions,
+  newKeyFields,
+  newKeyTemplate,
+  templateOption,
+} from './new-key.ts';
 
 interface Options extends LoginOptions, NewKeyOptions, HashOptions {
   readonly filter?: KeyFilter;
@@ -43,7 +49,8 @@ export function registerUnwrap(key: Command): void {
         new Option('--key-type-class <type>', 'what was wrapped')
           .choices(Object.keys(typeClasses))
           .default('aes'),
-      );
+      )
+      .addOption(templateOption('derive'));
     setAnswerAction(
       addDataOptions(addLoginOptions(addNewKeyOptions(command)), 'the wrapped key'),
       async (options: Options) => {

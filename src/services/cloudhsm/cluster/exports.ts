@@ -48,10 +48,24 @@ async function recordFrom(hsmId: string, cluster: ClusterRecord, parts: CloudHsm
     const changes = verified.map((each) => recordExport(parts.rows, cluster.account, each));
     const change = joinChanges(...(await Promise.all(changes)));
     if (change.put?.length) await parts.events.commit(change, eventOf(cluster, 'RecordExports', hsmId));
+    await acknowledge(
+      hsmId,
+      exports.map(({ id }) => id),
+      parts,
+    );
     after = last.id;
   }
   // An erased HSM does not report unwrapped keys. An HSM that is restored from its backup does.
   if (parts.host.state(hsmId) === 'active') await recordUnwrappedKeys(hsmId, cluster, parts);
+}
+
+/** Lets the HSM free the quota of these receipts. If it cannot do so now, the next reading acknowledges them again. */
+async function acknowledge(hsmId: string, ids: readonly string[], { host }: CloudHsm): Promise<void> {
+  try {
+    await host.call('exportsRecorded', { hsmId, ids });
+  } catch (error) {
+    if (!(error instanceof HsmError)) throw error;
+  }
 }
 
 async function recordUnwrappedKeys(hsmId: string, cluster: ClusterRecord, parts: CloudHsm): Promise<void> {
@@ -96,6 +110,7 @@ function receiptReader({ initialization }: ClusterRecord): (receipt: Uint8Array)
       wrappedHash: wrapped,
       ...under,
       ...(statement.mechanism === 'CLEAR' && { isInClear: true }),
+      ...(statement.isTrustedWrap && { isTrustedWrap: true }),
     };
   };
 }

@@ -1,0 +1,96 @@
+/** The rules that commit 3af76ff0 learned from use become templates, or their keys are named. */
+import assert from 'node:assert/strict';
+import {
+  createHash,
+  createPublicKey,
+  createSecretKey,
+  generateKeyPairSync,
+  type KeyObject,
+  randomBytes,
+} from 'node:crypto';
+import { rmSync } from 'node:fs';
+import { after, test } from 'node:test';
+import { wrapAes } from '../../src/core/algorithms/key-wrap.ts';
+import { keyOf, newHandle } from '../../src/hsm/keys/keys.ts';
+import { keyOperations } from '../../src/hsm/operations/keys.ts';
+import { mechanismOperations } from '../../src/hsm/operations/mechanisms.ts';
+import { type AttributeValues, templateOf } from '../../src/hsm/protocol/attributes.ts';
+import type { Session } from '../../src/hsm/users/sessions.ts';
+import { CKD_NULL, CKM } from '../../src/pkcs11/constants.ts';
+import { cutFolder, LocalHsm } from '../support/hsm-interruptions.ts';
+import { AES, KWP, READABLE, WRAPS } from '../support/hsm-objects.ts';
+
+const folder = cutFolder();
+const local = await new LocalHsm({ folder: `${folder}/hsm` }).start();
+await local.activate();
+const { active } = local.machine;
+const operations = { ...keyOperations(active), ...mechanismOperations(active) };
+const ALICE: Session = {
+  user: 'alice',
+  role: 'crypto-user',
+  version: '',
+  objects: new Map(),
+  end: () => undefined,
+};
+active.hsm.parts.sessions.add(ALICE);
+after(() => {
+  local.drop();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+/** Stores a key with rules, as docs/formats/hsm-store.md describes them. */
+function store(material: KeyObject, values: AttributeValues, rules: readonly string[]): string {
+  const isSecret = material.type === 'secret';
+  const hash = createHash('sha256')
+    .update(`lockholm/hsm-restriction/1/${isSecret ? 'secret' : 'public'}\0`)
+    .update(isSecret ? material.export() : createPublicKey(material).export({ type: 'spki', format: 'der' }))
+    .digest('hex');
+  for (const rule of rules) active.hsm.vault.put('restriction', `${hash.slice(0, 32)}/${rule}`, {});
+  const handle = newHandle();
+  const attributes = templateOf({ TOKEN: true, ...(isSecret && AES), ...values });
+  const extension = { attributes, original: '', managementQuorum: 0, usageQuorum: 0 };
+  const made = { label: 'k', usage: values.UNWRAP ? 'wrap' : 'data', origin: 'generated' } as const;
+  active.hsm.vault.put('key', handle, keyOf('alice', { ...made, extractable: false, material, extension }));
+  return handle;
+}
+
+const newSecret = () => createSecretKey(randomBytes(32));
+const isNamed = async (handle: string) =>
+  (await operations.describeProtection({ handle }, ALICE)).hasLostRule;
+
+test('the protection that a parent key required becomes its template', async () => {
+  const secret = newSecret();
+  const wrappingHandle = store(secret, WRAPS, ['parent/data', 'parent/sensitive']);
+  const request = { wrappingHandle, mechanism: KWP, wrapped: wrapAes('kwp', secret, randomBytes(32)) };
+  const unwrap = async (values: AttributeValues) =>
+    operations.unwrapObject({ ...request, template: templateOf({ ...AES, ...values }) }, ALICE);
+  await assert.rejects(unwrap(READABLE), { code: 'template-inconsistent' });
+  await unwrap({ EXTRACTABLE: true });
+
+  const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'prime256v1' });
+  const rules = ['data', 'sensitive', 'wrap-with-trusted', 'not-extractable'].map((name) => `parent/${name}`);
+  const handle = store(privateKey, { DERIVE: true }, rules);
+  const mechanism = {
+    type: CKM.ECDH1_DERIVE,
+    kdf: CKD_NULL,
+    publicData: publicKey.export({ format: 'raw-public' }),
+  };
+  const derive = async (values: AttributeValues) =>
+    operations.deriveKey({ handle, mechanism, template: templateOf(values) }, ALICE);
+  await assert.rejects(derive({ EXTRACTABLE: true }), { code: 'template-inconsistent' });
+  await derive(AES);
+});
+
+test('a key that had a rule, or can unwrap one without a template, is named', async () => {
+  const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
+  const rsa = store(privateKey, { UNWRAP: true }, ['parent/wrap', 'parent/sensitive']);
+  const handles = [
+    rsa,
+    store(newSecret(), {}, ['key/data']),
+    store(newSecret(), WRAPS, []),
+    store(newSecret(), {}, []),
+  ];
+  assert.deepEqual(await Promise.all(handles.map(isNamed)), [true, true, true, false]);
+  // Another user may have added this rule, through the public key.
+  assert.equal(active.keys.visible(rsa, ALICE).attributes.get('UNWRAP_TEMPLATE')?.length, 0);
+});
