@@ -1,4 +1,5 @@
 /** All hosts of a server's HSMs, as one node sees them (docs/decisions/hsm-hosts.md). */
+import { CLOUDHSM_PORT } from '../hsm/client/address.ts';
 import { HsmError } from '../hsm/protocol/errors.ts';
 import { type HsmState, hsmStates } from '../hsm/protocol/values.ts';
 import type { Term } from '../platform/database/leader.ts';
@@ -17,12 +18,15 @@ export interface Location {
 export class HsmHosts {
   /** The host on the server's own machine. Undefined if HSMs do not run there. */
   readonly local: HostClient | undefined;
+  /** The port of every HSM of that host. */
+  readonly localPort: number;
   readonly remote: readonly HostClient[];
   readonly #all: readonly HostClient[];
   readonly #locations = new Map<string, Location>();
   #term: Term | undefined;
 
-  constructor(all: readonly HostClient[]) {
+  constructor(all: readonly HostClient[], localPort = CLOUDHSM_PORT) {
+    this.localPort = localPort;
     this.#all = all;
     this.local = all.find(({ machine }) => machine === undefined);
     this.remote = all.filter(({ machine }) => machine !== undefined);

@@ -90,6 +90,7 @@ export const CKM = {
   RSA_PKCS: 0x1,
   SHA1_RSA_PKCS: 0x6,
   RSA_PKCS_OAEP: 0x9,
+  RSA_X9_31_KEY_PAIR_GEN: 0xa,
   RSA_PKCS_PSS: 0xd,
   SHA1_RSA_PKCS_PSS: 0xe,
   SHA256_RSA_PKCS: 0x40,

@@ -111,20 +111,6 @@ test('an unwrapped key is recorded once, without a request', async () => {
   assert.equal((await found()).length, 1);
 });
 
-test('a user frees its receipts by deleting keys, and the server keeps the record of each export', async () => {
-  const objects = new ObjectClient(alice);
-  const recipients = await Array.fromAsync({ length: MAX_EXPORTS_OF_KEY }, () => objects.secret(WRAPS));
-  const keys = await Array.fromAsync({ length: MAX_EXPORTS_OF_USER / 2 / MAX_EXPORTS_OF_KEY }, () =>
-    make('data'),
-  );
-  for (const { handle } of keys) for (const each of recipients) await objects.wrap(handle, each);
-  const [{ handle, lineage } = assert.fail()] = keys;
-  await alice.call('deleteKey', { handle });
-  await hsm.parts.host.call('describe', { hsmId: (await stored()).hsms[0]?.id ?? '' });
-  await waitFor('the removal', async () => (await objects.receipts(handle)).length === 0 || undefined);
-  assert.equal((await left(lineage)).length, MAX_EXPORTS_OF_KEY);
-});
-
 test('exports are recorded without a request, and before the HSM is removed', async () => {
   const [key, aes] = [await make('data'), await make('wrap')];
   const hsmId = (await stored()).hsms[0]?.id ?? '';
@@ -185,4 +171,20 @@ test('exports are complete if the host ends while the last HSM is removed', asyn
     await removed();
     assert.equal((await stored()).unheard, undefined, `after ${last}`);
   }
+});
+
+test('a user frees its receipts by deleting keys, and the server keeps the record of each export', async () => {
+  alice.close();
+  await begin();
+  const objects = new ObjectClient(alice);
+  const recipients = await Array.fromAsync({ length: MAX_EXPORTS_OF_KEY }, () => objects.secret(WRAPS));
+  const keys = await Array.fromAsync({ length: MAX_EXPORTS_OF_USER / 2 / MAX_EXPORTS_OF_KEY }, () =>
+    make('data'),
+  );
+  for (const { handle } of keys) for (const each of recipients) await objects.wrap(handle, each);
+  const [{ handle, lineage } = assert.fail()] = keys;
+  await alice.call('deleteKey', { handle });
+  await hsm.parts.host.call('describe', { hsmId: (await stored()).hsms[0]?.id ?? '' });
+  await waitFor('the removal', async () => (await objects.receipts(handle)).length === 0 || undefined);
+  assert.equal((await left(lineage)).length, MAX_EXPORTS_OF_KEY);
 });

@@ -10,7 +10,7 @@ import {
   X509Certificate,
 } from 'node:crypto';
 import { once } from 'node:events';
-import { chmodSync, existsSync, readFileSync, statSync } from 'node:fs';
+import { chmodSync, existsSync, globSync, readFileSync, statSync } from 'node:fs';
 import { get } from 'node:https';
 import { after, before, test } from 'node:test';
 import { addressText } from '../../src/hsm/client/address.ts';
@@ -90,7 +90,7 @@ before(
 );
 
 after(async () => {
-  for (const name of ['nginx.pid', 'bridge.pid'])
+  for (const name of ['nginx.pid', 'provider.pid', 'bridge.pid'])
     if (existsSync(files.path(name))) process.kill(Number(read(name)));
   await Promise.all([cluster.remove(), otherCluster.remove()]);
 });
@@ -120,6 +120,7 @@ test('OpenSSL, ssh-keygen and nginx use keys that were generated in the HSMs', (
   assert.match(shown, /^web\.crt: OK$/m);
   assert.match(shown, /Signing CA: RSA SHA256:\S+ \(using rsa-sha2-512\)/);
   assert.match(shown, /^signed in an HSM$/m);
+  assert.match(shown, /^decrypted in an HSM$/m);
 });
 
 test('pkcs11-tool signs and encrypts files of any length, and stores a certificate', async () => {
@@ -170,6 +171,51 @@ test('the system’s own p11-kit can start a bridge on standard input and output
   assert.equal(printed, '');
   assert.ok(verify('sha256', digest, createPublicKey(read('ca.crt')), read('pkcs1')));
   assert.equal(read('pss').length, 256);
+});
+
+test('the mechanism of CloudHSM’s examples generates an RSA key', async () => {
+  const printed = await tool(['--keypairgen --key-type rsa:2048 -m RSA-X9-31-KEY-PAIR-GEN --id 06']);
+  assert.match(printed, /RSA 2048 bits/);
+});
+
+/** Neither Debian 12 nor conda-forge has the provider, so PKCS11_PROVIDER may name one that was built by hand. */
+const [provider = process.env.PKCS11_PROVIDER] = globSync('/usr/lib{,64,/*-linux-*}/ossl-modules/pkcs11.so');
+
+test('with pkcs11-provider, OpenSSL generates a key and nginx loses no handshake', {
+  skip: !provider && 'needs pkcs11-provider',
+}, async () => {
+  const page = readFileSync(new URL('../../docs/use/pkcs11.md', import.meta.url), 'utf8');
+  const settings = page.slice(
+    page.indexOf('openssl_conf ='),
+    page.indexOf('\n```', page.indexOf('openssl_conf =')),
+  );
+  files.write(
+    'provider.cnf',
+    settings
+      .replace(/^module = .*/m, `module = ${provider}`)
+      .replace(/-path = .*/, `-path = ${clientModule()}`),
+  );
+  const other = await reservePorts();
+  files.write(
+    'provider.conf',
+    `${read('nginx.conf')}`
+      .replace('ssl_engine pkcs11;', '')
+      .replace(/"engine:.*"/, 'provided.pem')
+      .replace('web.crt', 'provided.crt')
+      .replace('nginx.pid', 'provider.pid')
+      .replace(`:${port}`, `:${other}`),
+  );
+  const printed = await run(
+    `export OPENSSL_CONF=$PWD/provider.cnf
+openssl genpkey -propquery '?provider=pkcs11' -algorithm EC -pkeyopt group:P-256 -out provided.pem
+openssl req -new -x509 -subj /CN=localhost -key provided.pem -CA ca.crt -CAkey 'pkcs11:object=ca;type=private' -out provided.crt
+nginx -p "$PWD" -c provider.conf -e provider.log
+unset OPENSSL_CONF
+curl --silent --show-error --parallel --parallel-immediate --cacert ca.crt 'https://localhost:${other}/[1-12]'`,
+    { P11_KIT_SERVER_ADDRESS: `unix:path=${files.path('hsm.sock')}` },
+  );
+  assert.match(`${read('provided.pem')}`, /BEGIN PKCS#11 PROVIDER URI/);
+  assert.equal(printed, 'signed in an HSM\n'.repeat(12));
 });
 
 test('nginx completes every handshake while one HSM is killed', async () => {

@@ -1,6 +1,6 @@
 /** Known attacks on PKCS #11 (Clulow, CHES 2003; Bortolozzo et al., CCS 2010). Each must fail, or leave a receipt. */
 import assert from 'node:assert/strict';
-import { generateKeyPairSync, randomBytes, X509Certificate } from 'node:crypto';
+import { constants, generateKeyPairSync, publicEncrypt, randomBytes, X509Certificate } from 'node:crypto';
 import { after, before, test } from 'node:test';
 import { readReceipt } from '../../src/hsm/protocol/receipts.ts';
 import { keyOrigins, keyUsages } from '../../src/hsm/protocol/values.ts';
@@ -144,6 +144,29 @@ test('a private key that unwraps neither decrypts nor signs', async () => {
   await refused(alice.set(handle, { SIGN: true }), 'attribute-read-only');
   await alice.unwrap(wrapped, handle, AES, OAEP);
   await destroy(handle);
+});
+
+test('PKCS #1 v1.5 decrypts only with a key that names it and never unwraps, and reports no wrong padding', async () => {
+  const mechanism = { type: CKM.RSA_PKCS };
+  const named = { ...componentsOf(outsider.privateKey), ALLOWED_MECHANISMS: CKM.RSA_PKCS };
+  const key = outsider.publicKey;
+  const ciphertext = publicEncrypt({ key, padding: constants.RSA_PKCS1_PADDING }, BLOCK);
+  const [plain, unwraps, decrypts] = [
+    await alice.create(componentsOf(outsider.privateKey)),
+    await alice.create({ ...named, UNWRAP: true }),
+    await alice.create({ ...named, UNWRAP: true, DECRYPT: true }),
+  ];
+  await refused(alice.decrypt(plain, mechanism, ciphertext), 'mechanism');
+  await refused(alice.set(plain, { ALLOWED_MECHANISMS: CKM.RSA_PKCS }), 'attribute-read-only');
+  await refused(alice.decrypt(unwraps, mechanism, ciphertext), 'key-usage');
+  for (const each of [unwraps, decrypts])
+    await refused(alice.unwrap(ciphertext, each, AES, mechanism), 'mechanism');
+  assert.deepEqual(await alice.decrypt(decrypts, mechanism, ciphertext), BLOCK);
+  const wrong = publicEncrypt({ key, padding: constants.RSA_NO_PADDING }, Buffer.alloc(256, 1));
+  assert.deepEqual(
+    await alice.decrypt(decrypts, mechanism, wrong),
+    await alice.decrypt(decrypts, mechanism, wrong),
+  );
 });
 
 test('under a template, a key does not come back with weaker attributes, another usage, or a part of its bytes', async () => {

@@ -1,6 +1,7 @@
 /** Selects the HSMs that a command connects to, and the customer's CA certificate that authenticates them. */
 import { readFile } from 'node:fs/promises';
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { CLOUDHSM_PORT } from '../../hsm/client/address.ts';
 import type { HsmAddress } from '../../hsm/client/connection.ts';
 import {
   HSM_ADDRESSES,
@@ -37,13 +38,11 @@ export interface Target {
   readonly clusterCertificate?: string;
 }
 
-const PORT = 2223;
-
 /** Adds the options that fill a `Selection`. `applyClusterProfile` supplies those that are left out. */
 export const addHsmOptions = (command: Command): Command =>
   addServerOptions(command)
     .addOption(
-      new Option('--hsm <host:port>', `an HSM’s address (port ${PORT} by default); may be repeated`)
+      new Option('--hsm <host:port>', `an HSM’s address (port ${CLOUDHSM_PORT} by default); may be repeated`)
         .env(HSM_ADDRESSES)
         .argParser(addAddress),
     )
@@ -84,7 +83,7 @@ export function parseAddress(given: string): HsmAddress {
   const [, v6, name, port] =
     /^(?:\[([0-9a-fA-F:.]+)\]|([A-Za-z0-9._-]+))(?::([0-9]{1,5}))?$/.exec(given.trim()) ?? [];
   const host = v6 ?? name;
-  const number = port === undefined ? PORT : Number(port);
+  const number = port === undefined ? CLOUDHSM_PORT : Number(port);
   if (host === undefined || number < 1 || number > 65_535)
     throw new InvalidArgumentError('It takes a host and a port, such as 127.96.12.34:2223.');
   return { host, port: number };
@@ -97,8 +96,8 @@ export async function targetsOf({ hsm, clusterId, data }: Selection): Promise<re
   if (hsm !== undefined) return hsm.map((address) => ({ address }));
   if (clusterId !== undefined) return findClusterHsms(data, clusterId);
   throw new Failure(
-    'Name an HSM with --hsm HOST:PORT (aws cloudhsmv2 describe-clusters shows each as EniIp; the port is ' +
-      `${PORT}), or use --cluster-id on the server’s machine.`,
+    'Name an HSM with --hsm HOST:PORT (aws cloudhsmv2 describe-clusters shows each as EniIp), ' +
+      'or use --cluster-id on the server’s machine.',
     EXIT_USAGE,
   );
 }

@@ -1,5 +1,5 @@
 /** The library, its one slot, and the cluster as the token in it (PKCS #11 v3.1, sections 5.4 and 5.5). */
-import { keySizes, mechanisms, schemes } from '../../hsm/protocol/mechanisms.ts';
+import { keySizes, mechanismFunctions, mechanisms, schemes } from '../../hsm/protocol/mechanisms.ts';
 import { CKF, CKK } from '../../pkcs11/constants.ts';
 import { MAX_SESSIONS } from '../application.ts';
 import { CallError } from '../errors.ts';
@@ -86,13 +86,15 @@ export const tokenFunctions = {
     if (!offeredMechanisms.includes(type)) throw new CallError('CKR_MECHANISM_INVALID');
     const row = mechanisms.get(type);
     if (row === undefined) return [0, 0, CKF.DIGEST];
-    const { keyType, functions } = schemes[row.scheme];
+    const { keyType } = schemes[row.scheme];
     const ofCurves = keyType === CKK.EC ? CKF.EC_F_P | CKF.EC_OID | CKF.EC_UNCOMPRESS : 0;
     const [smallest, largest] = keySizes[keyType];
     return [
       smallest,
       largest,
-      functions.map((name) => CKF[name]).reduce((all, flag) => all | flag, ofCurves),
+      mechanismFunctions(row)
+        .map((name) => CKF[name])
+        .reduce((all, flag) => all | flag, ofCurves),
     ];
   }),
 };

@@ -17,7 +17,7 @@ interface Position {
 
 /**
  * Encrypts or decrypts. ECB, CBC and CTR take any length: each part is a call with the IV that continues the message.
- * GCM and OAEP hold the message until its end, so no plaintext is returned before it is authenticated.
+ * GCM and RSA hold the message until its end, so no plaintext is returned before it is authenticated.
  */
 export class Cipher implements Operation {
   readonly #hsm: Login;
@@ -46,7 +46,7 @@ export class Cipher implements Operation {
   outputSize(length: number, isLast: boolean): number {
     const total = this.#held.length + length;
     if (!isLast) return this.#readyBytes(total);
-    if (this.#scheme === 'oaep') return this.#size;
+    if (this.#isRsa) return this.#size;
     if (this.#scheme === 'cbc-pad' && this.#encrypts) return total - (total % BLOCK) + BLOCK;
     const tag = (this.#mechanism.tagBits ?? 0) / 8;
     return this.#encrypts ? total + tag : Math.max(0, total - tag);
@@ -69,9 +69,13 @@ export class Cipher implements Operation {
     return Buffer.concat([...outputs, isDone ? EMPTY : await this.#call(this.#mechanismAt(position), rest)]);
   }
 
+  get #isRsa(): boolean {
+    return this.#scheme === 'oaep' || this.#scheme === 'pkcs1';
+  }
+
   /** How many of `total` bytes can be processed before the end of the message is known. */
   #readyBytes(total: number): number {
-    if (this.#scheme === 'gcm' || this.#scheme === 'oaep') return 0;
+    if (this.#scheme === 'gcm' || this.#isRsa) return 0;
     // The last block of the ciphertext has the padding.
     const usable = this.#scheme === 'cbc-pad' && !this.#encrypts ? Math.max(0, total - 1) : total;
     return usable - (usable % BLOCK);

@@ -1,6 +1,9 @@
 /** Addresses of HSMs in messages and commands. */
 import type { HsmAddress } from './connection.ts';
 
+/** CloudHSM's port. An address without a port means this one, so the server shows any other. */
+export const CLOUDHSM_PORT = 2223;
+
 /** Returns `host:port`, with an IPv6 address in brackets. */
 export const addressText = ({ host, port }: HsmAddress): string =>
   host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;

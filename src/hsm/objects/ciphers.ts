@@ -1,5 +1,12 @@
 /** Encryption and key wrapping (PKCS #11 v3.1, sections 6.1.8, 6.1.20, 6.10, 6.11, 6.13 and 6.16). */
-import { type CipherGCMTypes, createCipheriv, createDecipheriv, type Decipheriv } from 'node:crypto';
+import {
+  type CipherGCMTypes,
+  constants,
+  createCipheriv,
+  createDecipheriv,
+  type Decipheriv,
+  privateDecrypt,
+} from 'node:crypto';
 import {
   decryptOaep,
   encryptOaep,
@@ -9,6 +16,7 @@ import {
   wrapRsaAes,
 } from '../../core/algorithms/key-wrap.ts';
 import { modulusSize } from '../../core/algorithms/rsa-signatures.ts';
+import { HsmError } from '../protocol/errors.ts';
 import { hashes, type Mechanism } from '../protocol/mechanisms.ts';
 import { MAX_AAD } from '../protocol/messages.ts';
 import { integerOf } from './material.ts';
@@ -38,6 +46,7 @@ const always = (): boolean => true;
 export function cipherFor(permitted: Permitted, mechanism: Mechanism, use: KeyFunction): Cipher {
   const { scheme, key } = permitted;
   if (scheme === 'oaep' || scheme === 'rsa-aes') return rsa(permitted, mechanism);
+  if (scheme === 'pkcs1') return pkcs1(permitted);
   if (scheme === 'gcm') return gcm(permitted, mechanism, use);
   if (scheme !== 'kw' && scheme !== 'kwp') return unauthenticated(permitted, mechanism);
   return {
@@ -68,6 +77,30 @@ function rsa({ scheme, key }: Permitted, mechanism: Mechanism): Cipher {
     canDecrypt: (length) => length === size,
     encrypt: (plaintext) => encryptOaep(key, oaep, plaintext),
     decrypt: (ciphertext) => decryptOaep(key, oaep, ciphertext),
+  };
+}
+
+/**
+ * RSAES-PKCS1-v1_5 with implicit rejection (draft-irtf-cfrg-rsa-guidance): wrong padding gives a plaintext that is
+ * derived from the key and the ciphertext, so that no error reveals it. Node refuses this padding if its OpenSSL lacks that.
+ */
+function pkcs1({ key }: Permitted): Cipher {
+  const size = modulusSize(key);
+  return {
+    size,
+    canEncrypt: () => false,
+    canDecrypt: (length) => length === size,
+    encrypt() {
+      throw new HsmError('mechanism', 'RSA PKCS #1 v1.5 does not encrypt');
+    },
+    decrypt(ciphertext) {
+      try {
+        return privateDecrypt({ key, padding: constants.RSA_PKCS1_PADDING }, ciphertext);
+      } catch {
+        // The ciphertext is not below the modulus, which anyone can see.
+        return undefined;
+      }
+    },
   };
 }
 

@@ -1,6 +1,6 @@
 /** The rules for templates, and for the uses of a key (docs/decisions/hsm-objects.md). */
 import type { KeyObject } from 'node:crypto';
-import { CKO } from '../../pkcs11/constants.ts';
+import { CKM, CKO } from '../../pkcs11/constants.ts';
 import type { Key, Material } from '../files/objects.ts';
 import { inSoftware, keyOf } from '../keys/keys.ts';
 import {
@@ -11,7 +11,13 @@ import {
   valueIn,
 } from '../protocol/attributes.ts';
 import { HsmError } from '../protocol/errors.ts';
-import { type Mechanism, type MechanismRow, mechanisms, schemes } from '../protocol/mechanisms.ts';
+import {
+  type Mechanism,
+  type MechanismRow,
+  mechanismFunctions,
+  mechanisms,
+  schemes,
+} from '../protocol/mechanisms.ts';
 import { type KeyOrigin, type KeyUsage, keyUsages } from '../protocol/values.ts';
 import {
   type Attributes,
@@ -209,14 +215,13 @@ export function permit(object: HsmObject, use: KeyFunction, mechanism: Mechanism
 /** Returns the row of a mechanism that has this function. Throws `mechanism`, `mechanism-parameter`. */
 export function mechanismFor({ type, ...given }: Mechanism, use: string): MechanismRow {
   const row = mechanisms.get(type);
-  const scheme: { functions: readonly string[]; parameters: readonly string[] } | undefined =
-    row && schemes[row.scheme];
-  if (row === undefined || !scheme?.functions.includes(use))
+  if (row === undefined || !mechanismFunctions(row).some((name) => name === use))
     throw new HsmError(
       'mechanism',
       `the mechanism 0x${type.toString(16)} is not supported for this operation`,
     );
-  if (!Object.keys(given).every((name) => scheme.parameters.includes(name)))
+  const parameters: readonly string[] = schemes[row.scheme].parameters;
+  if (!Object.keys(given).every((name) => parameters.includes(name)))
     throw new HsmError('mechanism-parameter', 'the mechanism has no such parameter');
   return row;
 }
@@ -238,12 +243,15 @@ export function requireFunction(object: HsmObject, use: KeyFunction, type: numbe
       'key-usage',
       'a key that was created to encrypt, decrypt, sign or derive never wraps or unwraps',
     );
-  if (!isAllowedMechanism(attributes.get('ALLOWED_MECHANISMS') ?? new Uint8Array(), type))
+  const allowed = attributes.get('ALLOWED_MECHANISMS') ?? new Uint8Array();
+  // PKCS #1 v1.5 decryption is safe only if the application does not reveal what it decrypted, so a key must ask for it.
+  const isOptIn = use === 'DECRYPT' && type === CKM.RSA_PKCS;
+  if ((allowed.length > 0 || isOptIn) && !hasMechanism(allowed, type))
     throw new HsmError('mechanism', 'the mechanism is not in CKA_ALLOWED_MECHANISMS of the key');
 }
 
-function isAllowedMechanism(allowed: Uint8Array, type: number): boolean {
+function hasMechanism(allowed: Uint8Array, type: number): boolean {
   for (let at = 0; at < allowed.length; at += NUMBER_SIZE)
     if (decodeNumber(allowed, at) === type) return true;
-  return allowed.length === 0;
+  return false;
 }

@@ -94,7 +94,13 @@ export interface MechanismRow {
   readonly scheme: Scheme;
   /** The hash that the mechanism applies to its input, if any. */
   readonly hash?: Hash;
+  /** Its functions, if they are not those of the scheme. */
+  readonly functions?: readonly MechanismFunction[];
 }
+type MechanismFunction = (typeof schemes)[Scheme]['functions'][number];
+
+export const mechanismFunctions = ({ scheme, functions }: MechanismRow): readonly MechanismFunction[] =>
+  functions ?? schemes[scheme].functions;
 
 const withHashes = (scheme: Scheme, types: readonly number[]) =>
   (Object.keys(hashes) as Hash[]).map((hash, index) => [types[index] as number, { scheme, hash }] as const);
@@ -104,6 +110,8 @@ export const mechanisms: ReadonlyMap<number, MechanismRow> = new Map<number, Mec
   [CKM.AES_KEY_GEN, { scheme: 'aes-generate' }],
   [CKM.GENERIC_SECRET_KEY_GEN, { scheme: 'secret-generate' }],
   [CKM.RSA_PKCS_KEY_PAIR_GEN, { scheme: 'rsa-generate' }],
+  // Programs for CloudHSM ask for this one. The key is generated in the same way, and reports the mechanism above.
+  [CKM.RSA_X9_31_KEY_PAIR_GEN, { scheme: 'rsa-generate' }],
   [CKM.EC_KEY_PAIR_GEN, { scheme: 'ec-generate' }],
   [CKM.EC_EDWARDS_KEY_PAIR_GEN, { scheme: 'edwards-generate' }],
   [CKM.AES_ECB, { scheme: 'ecb' }],
@@ -113,7 +121,7 @@ export const mechanisms: ReadonlyMap<number, MechanismRow> = new Map<number, Mec
   [CKM.AES_GCM, { scheme: 'gcm' }],
   [CKM.AES_KEY_WRAP, { scheme: 'kw' }],
   [CKM.AES_KEY_WRAP_KWP, { scheme: 'kwp' }],
-  [CKM.RSA_PKCS, { scheme: 'pkcs1' }],
+  [CKM.RSA_PKCS, { scheme: 'pkcs1', functions: [...signs, 'DECRYPT'] }],
   [CKM.RSA_PKCS_PSS, { scheme: 'pss' }],
   [CKM.RSA_PKCS_OAEP, { scheme: 'oaep' }],
   [CKM.RSA_AES_KEY_WRAP, { scheme: 'rsa-aes' }],

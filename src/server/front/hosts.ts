@@ -26,7 +26,10 @@ export function createHsmHosts(settings: Settings, requestLocal: () => void, log
     settings.hsmHost === null && settings.store === null
       ? [new HostClient({ requestPair: requestLocal })]
       : [];
-  return new HsmHosts([...local, ...remoteHsmHosts(settings).map((host) => remoteClient(host, log))]);
+  return new HsmHosts(
+    [...local, ...remoteHsmHosts(settings).map((host) => remoteClient(host, log))],
+    settings.hsmPort,
+  );
 }
 
 function remoteClient({ address, peerAddress, key, zones, account }: HsmHostSetting, log: Log): HostClient {

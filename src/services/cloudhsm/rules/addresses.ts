@@ -5,6 +5,7 @@
  */
 
 import { createHash } from 'node:crypto';
+import { CLOUDHSM_PORT } from '../../../hsm/client/address.ts';
 import type { HsmAddress } from '../../../hsm/client/connection.ts';
 import type { HsmHosts } from '../../../hsm-host/hosts.ts';
 import type { RowsChange } from '../../../platform/database/rows-contract.ts';
@@ -60,9 +61,10 @@ function machineName(cluster: ClusterRecord, hsm: HsmRecord, hosts: HsmHosts): s
   return hosts.find(location)?.machine ?? recorded ?? presumedHost(cluster, hsm, hosts)?.machine ?? '';
 }
 
-/** Formats the address for `lockholm hsm --hsm`. The port is omitted for local HSMs, which all use `hsm-port`. */
+/** Formats the address for `lockholm hsm --hsm`. As in AWS, it has no port if that is CloudHSM's. */
 export function formatAddress(cluster: ClusterRecord, hsm: HsmRecord, hosts: HsmHosts): string {
-  if (!isElsewhere(hsm)) return hsm.address;
+  if (!isElsewhere(hsm))
+    return hosts.localPort === CLOUDHSM_PORT ? hsm.address : `${hsm.address}:${hosts.localPort}`;
   const machine = machineName(cluster, hsm, hosts);
   return (machine.includes(':') ? `[${machine}]` : machine) + hsm.address;
 }

@@ -1,0 +1,28 @@
+/** Commands learn the port of the HSMs from the server. */
+import assert from 'node:assert/strict';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { clientEnvironment } from '../clients/environment.ts';
+import { temporaryFolder } from '../operator/node.ts';
+import { lockholmFunction, runShell } from '../support/documents.ts';
+import { reservePorts } from '../support/free-address.ts';
+import { requirePrograms } from '../support/programs.ts';
+import { startServer } from '../support/server.ts';
+
+await requirePrograms('bash');
+
+test('key-store create reaches HSMs on another port than 2223', async () => {
+  const folder = await temporaryFolder();
+  const args = ['--hsm-port', String(await reservePorts())];
+  const server = await startServer({ data: join(folder.path, 'data'), args });
+  try {
+    const env = { ...clientEnvironment(server), HOME: folder.path };
+    const script = `${lockholmFunction}\nlockholm key-store create vault\nlockholm key-store list`;
+    const { code, stdout, stderr } = await runShell(script, { cwd: folder.path, env });
+    assert.equal(code, 0, stdout + stderr);
+    assert.match(stdout, /vault .*\bCONNECTED/);
+  } finally {
+    await server.stop();
+    await folder.remove();
+  }
+});
