@@ -5,20 +5,12 @@ import { after, before, test } from 'node:test';
 import { assertDefined } from '../../src/core/ids.ts';
 import { HsmConnection } from '../../src/hsm/client/connection.ts';
 import { HsmError } from '../../src/hsm/protocol/errors.ts';
-import {
-  keyUsages,
-  MAX_EXPORTS_OF_KEY,
-  MAX_EXPORTS_OF_USER,
-  userRoles,
-  type WrapMechanism,
-  wrapMechanisms,
-} from '../../src/hsm/protocol/values.ts';
+import { keyUsages, userRoles, type WrapMechanism, wrapMechanisms } from '../../src/hsm/protocol/values.ts';
 import { recordExports } from '../../src/services/cloudhsm/cluster/exports.ts';
 import { exportedKeysOf, exportsOf } from '../../src/services/kms/export-receipts.ts';
 import { ADMIN, HSM_PORT, waitFor } from '../support/cloudhsm.ts';
 import { activeCluster, PLACE, startCloudHsm, type TestCloudHsm } from '../support/cloudhsm-parts.ts';
 import { type CustomerCa, makeCustomerCa } from '../support/customer-ca.ts';
-import { ObjectClient, WRAPS } from '../support/hsm-objects.ts';
 import { fileNeedsOneServer } from '../support/one-server.ts';
 
 await fileNeedsOneServer('runs the service and its HSM host in this process');
@@ -111,6 +103,24 @@ test('an unwrapped key is recorded once, without a request', async () => {
   assert.equal((await found()).length, 1);
 });
 
+test('the HSM is told which receipts it may free, but only after they are recorded', async (t) => {
+  const [key, aes] = [await make('data'), await make('wrap')];
+  const { host } = hsm.parts;
+  const call = host.call.bind(host) as (name: string, request: object) => Promise<unknown>;
+  const recordedAtTheTime = new Set<number>();
+  t.mock.method(host, 'call', async (name: string, request: { ids?: readonly string[] }) => {
+    if (!request.ids?.some((each) => each.startsWith(key.handle))) return call(name, request);
+    const { length } = await left(key.lineage);
+    const reply = await call(name, request);
+    recordedAtTheTime.add(length);
+    return reply;
+  });
+  await wrap(key.handle, aes.handle, 'AES_KW');
+  await host.call('describe', { hsmId: (await stored()).hsms[0]?.id ?? '' });
+  await waitFor('the acknowledgement', async () => recordedAtTheTime.size > 0 || undefined);
+  assert.deepEqual([...recordedAtTheTime], [1]);
+});
+
 test('exports are recorded without a request, and before the HSM is removed', async () => {
   const [key, aes] = [await make('data'), await make('wrap')];
   const hsmId = (await stored()).hsms[0]?.id ?? '';
@@ -171,20 +181,4 @@ test('exports are complete if the host ends while the last HSM is removed', asyn
     await removed();
     assert.equal((await stored()).unheard, undefined, `after ${last}`);
   }
-});
-
-test('a user frees its receipts by deleting keys, and the server keeps the record of each export', async () => {
-  alice.close();
-  await begin();
-  const objects = new ObjectClient(alice);
-  const recipients = await Array.fromAsync({ length: MAX_EXPORTS_OF_KEY }, () => objects.secret(WRAPS));
-  const keys = await Array.fromAsync({ length: MAX_EXPORTS_OF_USER / 2 / MAX_EXPORTS_OF_KEY }, () =>
-    make('data'),
-  );
-  for (const { handle } of keys) for (const each of recipients) await objects.wrap(handle, each);
-  const [{ handle, lineage } = assert.fail()] = keys;
-  await alice.call('deleteKey', { handle });
-  await hsm.parts.host.call('describe', { hsmId: (await stored()).hsms[0]?.id ?? '' });
-  await waitFor('the removal', async () => (await objects.receipts(handle)).length === 0 || undefined);
-  assert.equal((await left(lineage)).length, MAX_EXPORTS_OF_KEY);
 });
