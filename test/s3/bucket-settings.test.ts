@@ -39,7 +39,7 @@ describe('cross-origin requests', () => {
     assert.equal(before.status, 403);
     assert.match(
       before.text,
-      /<Code>AccessForbidden<.*CORS is not enabled for this bucket.*<ResourceType>OBJECT</s,
+      /<Code>AccessForbidden<.*CORS is not enabled for this bucket.*<ResourceType>BUCKET</s,
     );
     assert.match((await preflight('/none/key', upload)).text, /CORSResponse: Bucket not found/);
     await refused([404, 'NoSuchCORSConfiguration'], 'GET', '/bucket?cors');
@@ -72,7 +72,13 @@ describe('cross-origin requests', () => {
       (await preflight('/bucket', { 'Access-Control-Request-Method': 'GET' })).text,
       /Origin request header needed/,
     );
-    assert.match((await preflight('/bucket', page)).text, /Invalid Access-Control-Request-Method: null/);
+    const alone = await preflight('/bucket', page);
+    assert.deepEqual([alone.status, /<Method>OPTIONS</.test(alone.text)], [403, true]);
+    assert.equal(
+      (await preflight('/bucket', { ...page, 'Access-Control-Request-Method': 'PATCH' })).status,
+      400,
+    );
+    assert.ok(answer.headers.get('x-amz-request-id') && answer.headers.get('x-amz-id-2'));
   });
 
   test('can read responses, including errors', async () => {

@@ -125,12 +125,14 @@ test('copy conditions apply to the source', async () => {
     ['if-none-match', '"other"'],
     ['if-unmodified-since', later],
     ['if-modified-since', earlier],
+    // A date in the future is ignored.
+    ['if-modified-since', later],
   ] as const;
   const fails = [
     ['if-match', '"other"'],
     ['if-none-match', etag],
     ['if-unmodified-since', earlier],
-    ['if-modified-since', later],
+    ['if-modified-since', new Date().toUTCString()],
   ] as const;
   for (const [name, value] of holds)
     assert.equal((await s3('PUT', '/into/conditions', condition(name, value))).status, 200, name);

@@ -48,12 +48,12 @@ describe('errors', () => {
     assert.equal(
       text,
       '<?xml version="1.0" encoding="UTF-8"?>\n<Error><Code>NoSuchKey</Code><Message>The specified key does not exist.' +
-        `</Message><Key>missing key</Key><Resource>/bucket/missing%20key</Resource><RequestId>${id}</RequestId></Error>`,
+        `</Message><Key>missing key</Key><Resource>/bucket/missing%20key</Resource><RequestId>${id}</RequestId><HostId>${id}</HostId></Error>`,
     );
   });
 
   test('for expired sessions', () => {
-    const { status, body } = errorReply(expired(), 'x-amz-request-id');
+    const { status, body } = errorReply(expired());
     assert.equal(status, 400);
     assert.ok(typeof body === 'function');
     const request = { head: { path: '/' }, requestId: '1' } as AnsweredRequest;
@@ -243,7 +243,8 @@ describe('objects', () => {
     assert.equal(await get({ 'If-Match': '"other"' }), 412);
     assert.equal(await get({ 'If-None-Match': etag }), 304);
     assert.equal(await get({ 'If-None-Match': '"other"' }), 200);
-    assert.equal(await get({ 'If-Modified-Since': future }), 304);
+    assert.equal(await get({ 'If-Modified-Since': new Date().toUTCString() }), 304);
+    assert.equal(await get({ 'If-Modified-Since': future }), 200);
     assert.equal(await get({ 'If-Modified-Since': past }), 200);
     assert.equal(await get({ 'If-Unmodified-Since': past }), 412);
     assert.equal(await get({ 'If-Match': etag, 'If-Unmodified-Since': past }), 200);

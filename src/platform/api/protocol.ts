@@ -24,8 +24,8 @@ export interface Reply {
   readonly body: string | ((answered: AnsweredRequest) => string);
   /** Alternating names and values. */
   readonly headers?: readonly string[];
-  /** The header that carries the request id. Default: `x-amzn-RequestId`. */
-  readonly requestIdHeader?: string;
+  /** The headers that carry the request id. Default: `x-amzn-RequestId`. */
+  readonly requestIdHeaders?: readonly string[];
   /** If set, it is sent instead of `body`. */
   readonly stream?: ReplyStream;
 }

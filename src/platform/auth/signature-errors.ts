@@ -21,8 +21,18 @@ export const notSigned = (name: string): ServiceError =>
 /** Returns the error for unknown, inactive or deleted credentials. It does not reveal which case applies. */
 export const unrecognized = (): ServiceError =>
   new ServiceError('UnrecognizedClientException', INVALID_TOKEN);
-export const mismatch = (): ServiceError =>
-  invalidSignature(
-    'The request signature we calculated does not match the signature you provided. ' +
-      'Check your AWS Secret Access Key and signing method. Consult the service documentation for details.',
-  );
+
+const MISMATCH =
+  'The request signature we calculated does not match the signature you provided. ' +
+  'Check your AWS Secret Access Key and signing method. Consult the service documentation for details.';
+export const mismatch = (): ServiceError => invalidSignature(MISMATCH);
+
+/** Thrown for a wrong signature. S3 returns `stringToSign`, so that the client can compare it with its own. */
+export class SignatureMismatch extends ServiceError {
+  readonly stringToSign: string;
+
+  constructor(stringToSign: string) {
+    super('InvalidSignatureException', MISMATCH);
+    this.stringToSign = stringToSign;
+  }
+}

@@ -5,7 +5,7 @@ import { encodeBinding } from '../../engine/protocol/binding.ts';
 import { accessKeyBinding, accessKeyTable } from './access-keys.ts';
 import type { SignedV2 } from './authenticator.ts';
 import { claimsBytes, decodeSession, isSessionLive } from './session.ts';
-import { expired, MalformedSessionToken, mismatch, unrecognized } from './signature-errors.ts';
+import { expired, MalformedSessionToken, SignatureMismatch, unrecognized } from './signature-errors.ts';
 import { findKeySigner, findSessionSigner, type SignatureParts } from './signer.ts';
 
 /** Returns the signer, or rejects with the same errors as version 4. Nothing is cached. */
@@ -22,7 +22,7 @@ async function verifyAccessKey(
   const binding = encodeBinding(accessKeyBinding(accessKeyId, key.value));
   const token = Buffer.from(key.value.token, 'base64');
   const { valid } = await engine.call('verifySignatureV2', { binding, token, message, signature });
-  if (!valid) throw mismatch();
+  if (!valid) throw mismatch(message);
   return signer.caller;
 }
 
@@ -37,6 +37,12 @@ async function verifySession(
   const signer = await findSessionSigner(accessKeyId, claims, rows);
   if (signer === undefined) throw unrecognized();
   const request = { keyId: claims.key, claims: claimsBytes(token), message, signature };
-  if (!(await engine.call('verifySessionSignatureV2', request)).valid) throw mismatch();
+  if (!(await engine.call('verifySessionSignatureV2', request)).valid) throw mismatch(message);
   return signer.caller;
 }
+
+/** Version 2 signs the values of headers as they are. Clients log errors, so keys and tokens are left out. */
+const SECRET_HEADER = /^(x-amz-(?:security-token|(?:copy-source-)?server-side-encryption-customer-key):).*/gm;
+
+const mismatch = (message: Buffer) =>
+  new SignatureMismatch(message.toString().replace(SECRET_HEADER, '$1...'));

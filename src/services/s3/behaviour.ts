@@ -5,7 +5,14 @@ import { ServiceError } from '../../core/errors.ts';
 import type { StructureShape } from '../../core/shape.ts';
 import type { Model } from '../../core/shapes/operation-model.ts';
 import type { Behaviour, OperationRow } from '../../platform/service/operation.ts';
-import { accessDenied, methodNotAllowed, noSuchBucket, wrongRegion } from './errors.ts';
+import {
+  accessDenied,
+  DeletedKey,
+  deleteMarkerNotAllowed,
+  methodNotAllowed,
+  noSuchBucket,
+  wrongRegion,
+} from './errors.ts';
 import { checkAcl } from './model/buckets/acl.ts';
 import { isBlocked, policyReach } from './model/buckets/public-access.ts';
 import { isPublicObject } from './model/buckets/public-object.ts';
@@ -183,6 +190,9 @@ function behaviourOf(
         answer = await row.run(input, { name, key, early, ...resolved }, withKeys, s3);
       } catch (error) {
         await checkMayKnow(error, row.source?.(input)?.key ?? key, resolved, withKeys, s3);
+        // Only the operations on tags report a current delete marker as if the request had named it.
+        if (error instanceof DeletedKey && row.marker?.[0] === 'tagging')
+          throw deleteMarkerNotAllowed(error.marker.version, error.marker.modified);
         throw error;
       }
       const reply = customerKeyReply(customerKeys);

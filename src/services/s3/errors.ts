@@ -102,11 +102,17 @@ export const noSuchObjectLock = (key: string): RestXmlError =>
     { Key: key },
   );
 /** The newest version of the object is a delete marker. */
-export const deletedKey = (key: string, marker: string): RestXmlError =>
-  new RestXmlError(404, 'NoSuchKey', 'The specified key does not exist.', {
-    elements: { Key: key },
-    headers: ['x-amz-delete-marker', 'true', 'x-amz-version-id', marker],
-  });
+export class DeletedKey extends RestXmlError {
+  readonly marker: { readonly version: string; readonly modified: number };
+
+  constructor(key: string, marker: DeletedKey['marker']) {
+    super(404, 'NoSuchKey', 'The specified key does not exist.', {
+      elements: { Key: key },
+      headers: ['x-amz-delete-marker', 'true', 'x-amz-version-id', marker.version],
+    });
+    this.marker = marker;
+  }
+}
 export const noSuchVersion = (key: string, version: string): RestXmlError =>
   error(404, 'NoSuchVersion')('The specified version does not exist.', { Key: key, VersionId: version });
 /** The requested version is a delete marker. `modified` is in milliseconds since the epoch. */

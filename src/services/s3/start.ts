@@ -113,7 +113,7 @@ export async function startS3(platform: Platform) {
   const s3: S3 = {
     rows,
     authorizer,
-    serves: (region) => regions.length === 0 || regions.includes(region),
+    regions,
     principals: {
       toIds: (policy) => toPrincipalIds(directory, policy),
       toArns: (policy) => toPrincipalArns(directory, policy),

@@ -3,6 +3,7 @@
 import type { Reply } from '../protocol.ts';
 import type { PlainReply } from './http-replies.ts';
 
+const REQUEST_ID = ['x-amzn-RequestId'];
 const NO_CONTENT = 204;
 const NOT_MODIFIED = 304;
 
@@ -13,8 +14,9 @@ export function answerHeaders(
   length: number | undefined,
   last: boolean,
 ): string[] {
-  const { status, contentType, headers: more, requestIdHeader = 'x-amzn-RequestId' } = reply;
-  const headers = [requestIdHeader, requestId];
+  const { status, contentType, headers: more, requestIdHeaders = REQUEST_ID } = reply;
+  const headers: string[] = [];
+  for (const name of requestIdHeaders) headers.push(name, requestId);
   if (contentType !== undefined) headers.push('Content-Type', contentType);
   if (more !== undefined) headers.push(...more.map(headerValue));
   // Node decodes a Content-Disposition that follows Content-Length as UTF-8, and then refuses to write it.

@@ -1,10 +1,13 @@
 /** S3's XML error responses. */
 import type { ServiceError } from '../../../core/errors.ts';
 import type { HttpHead } from '../../../core/http-head.ts';
-import { MalformedSessionToken } from '../../auth/signature-errors.ts';
+import { MalformedSessionToken, SignatureMismatch } from '../../auth/signature-errors.ts';
 import type { AnsweredRequest, Reply } from '../protocol.ts';
-import { RestXmlError } from './error.ts';
+import { type ErrorFacts, RestXmlError } from './error.ts';
 import { errorText, writeXml, XML_TYPE } from './xml.ts';
+
+/** On AWS the second header identifies the host. Clients only log it, so it repeats the request id. */
+export const requestIdHeaders: readonly string[] = ['x-amz-request-id', 'x-amz-id-2'];
 
 /** Maps protocol-independent errors to S3's status and code (S3 API reference, "Error responses"). */
 const common: ReadonlyMap<string, readonly [number, string]> = new Map([
@@ -37,23 +40,24 @@ function statusAndCode(error: ServiceError): readonly [number, string] {
   return common.get(error.code) ?? (error.fault === 'server' ? [500, 'InternalError'] : [400, error.code]);
 }
 
+function factsOf(error: ServiceError): ErrorFacts {
+  if (error instanceof SignatureMismatch) return { elements: { StringToSign: error.stringToSign } };
+  return error instanceof RestXmlError ? error.facts : {};
+}
+
 /**
  * Returns the `<Error>` response, inside `<ErrorResponse>` if `isWrapped`, as clients of S3 Control expect. An unmapped
  * server fault becomes InternalError.
  */
-export function errorReply(
-  error: ServiceError,
-  requestIdHeader: string,
-  isWrapped: (head: HttpHead) => boolean = () => false,
-): Reply {
+export function errorReply(error: ServiceError, isWrapped: (head: HttpHead) => boolean = () => false): Reply {
   const [status, code] = statusAndCode(error);
-  const facts = error instanceof RestXmlError ? error.facts : {};
+  const facts = factsOf(error);
   const texts = Object.entries({ Message: error.wireMessage ?? code, ...facts.elements });
   return {
     status,
     errorCode: code,
     contentType: XML_TYPE,
-    requestIdHeader,
+    requestIdHeaders,
     headers: facts.headers ?? [],
     body({ head, requestId: RequestId }: AnsweredRequest) {
       const members = {
@@ -62,7 +66,7 @@ export function errorReply(
       };
       return isWrapped(head)
         ? writeXml('ErrorResponse', { Error: members, RequestId })
-        : writeXml('Error', { ...members, Resource: head.path, RequestId });
+        : writeXml('Error', { ...members, Resource: head.path, RequestId, HostId: RequestId });
     },
   };
 }

@@ -25,6 +25,7 @@ import {
   MalformedSessionToken,
   mismatch,
   notSigned,
+  SignatureMismatch,
   unrecognized,
 } from '../signature-errors.ts';
 import type { SignatureParts } from '../signer.ts';
@@ -300,7 +301,7 @@ function verifySignature(signed: SignedRequest, key: SigningKey, region: Region)
     signatureMatches(key, textToSign(signed, collapsed), signed.signature);
   if (matches() || (signed.head.values.some(hasTab) && matches('spaces')))
     return senderOf(signed, key, region);
-  throw mismatch();
+  throw new SignatureMismatch(textToSign(signed));
 }
 
 const hasTab = (value: string): boolean => value.includes('\t');

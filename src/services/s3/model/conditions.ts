@@ -23,9 +23,14 @@ const dateOf = (text: string | undefined): number =>
 
 /**
  * Evaluates the conditions of a read, and returns true if the response is 304 Not Modified. Throws PreconditionFailed,
- * with `prefix` prepended to the name of the header.
+ * with `prefix` prepended to the name of the header. `now` is in milliseconds since the epoch.
  */
-export function notModified(head: Pick<HttpHead, 'get'>, { etag, modified }: State, prefix = ''): boolean {
+export function notModified(
+  head: Pick<HttpHead, 'get'>,
+  { etag, modified }: State,
+  now: number,
+  prefix = '',
+): boolean {
   const [match, noneMatch] = [head.get('if-match'), head.get('if-none-match')];
   if (match !== undefined) {
     if (!listed(match, etag)) throw preconditionFailed(`${prefix}If-Match`);
@@ -33,7 +38,9 @@ export function notModified(head: Pick<HttpHead, 'get'>, { etag, modified }: Sta
     throw preconditionFailed(`${prefix}If-Unmodified-Since`);
   }
   if (noneMatch !== undefined) return listed(noneMatch, etag);
-  return seconds(modified) <= dateOf(head.get('if-modified-since'));
+  // S3 ignores a date in the future, with which a client whose clock is fast would keep stale data.
+  const since = dateOf(head.get('if-modified-since'));
+  return seconds(modified) <= since && since <= seconds(now);
 }
 
 /** Returns false if If-Range does not match, in which case the whole object is sent (RFC 9110, section 13.1.5). */

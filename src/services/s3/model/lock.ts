@@ -136,6 +136,13 @@ export const lockedObject = () => accessDenied('Access Denied because object pro
 
 /** Whether the request asks to bypass GOVERNANCE retention. This does not check the permission. */
 export const wantsBypass = (head: HttpHead): boolean => head.get(BYPASS)?.toLowerCase() === 'true';
+
+/** Throws InvalidArgument if a deletion has the bypass header, whatever its value, and the bucket has no Object Lock. */
+export function checkBypassable(head: HttpHead, lock: BucketLock | undefined): void {
+  if (lock === undefined && head.get(BYPASS) !== undefined)
+    throw invalidArgument(`${BYPASS} is only applicable to Object Lock enabled buckets.`, BYPASS);
+}
+
 export const BYPASS_ACTION = 's3:BypassGovernanceRetention';
 
 /**

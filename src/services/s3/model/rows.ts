@@ -50,6 +50,8 @@ export interface BucketLock {
 export interface BucketRow {
   readonly account: AccountId;
   readonly region: Region;
+  /** Present if the bucket was created with this old name of eu-west-1, which GetBucketLocation returns. */
+  readonly location?: 'EU';
   /** Milliseconds since the epoch. */
   readonly created: number;
   /** The wrapped bucket key, base64. */

@@ -61,8 +61,8 @@ export interface S3 {
    * wrong, this is the last trusted time (platform/jobs/clock-guard.ts).
    */
   readonly trustedTime: () => Promise<number>;
-  /** Returns whether the server accepts requests for the Region (the setting `regions`). */
-  readonly serves: (region: Region) => boolean;
+  /** The setting `regions`. If it is empty, the server accepts requests for all Regions. */
+  readonly regions: readonly Region[];
   /** The URL scheme with which clients reach the server. */
   readonly scheme: 'http' | 'https';
 }

@@ -13,7 +13,7 @@ import { ObjectKey } from '../envelope/object-key.ts';
 import { type ListedPart, openPartSums, type PartList, parsePartList } from '../envelope/part-list.ts';
 import { PartsReader, partsWithin } from '../envelope/parts-reader.ts';
 import { ObjectReader } from '../envelope/reader.ts';
-import { deletedKey, deleteMarkerNotAllowed, noSuchKey, noSuchVersion } from '../errors.ts';
+import { DeletedKey, deleteMarkerNotAllowed, noSuchKey, noSuchVersion } from '../errors.ts';
 import { type Opener, openCustomerKey, refuseCustomerKey } from './customer-key.ts';
 import { checkKmsSignature, contextOf } from './encryption.ts';
 import { bucketArn, CONTEXT_KEY, type ObjectName, objectArn } from './names.ts';
@@ -64,7 +64,9 @@ export async function requireObject(
       ? noSuchVersion(key, version)
       : deleteMarkerNotAllowed(version, row.value.modified);
   const marker = await markerOf(bucket, key, s3.rows);
-  throw marker === undefined ? noSuchKey(key) : deletedKey(key, versionIdOf(marker.value));
+  throw marker === undefined
+    ? noSuchKey(key)
+    : new DeletedKey(key, { version: versionIdOf(marker.value), modified: marker.value.modified });
 }
 
 async function findObject(

@@ -48,11 +48,14 @@ export function parseTagList(tags: readonly XmlNode[], limit: TagLimit): Tags {
 /** Parses `x-amz-tagging`, which is encoded like a query string. Returns undefined if it is absent or empty. */
 export function parseTagHeader(text: string | undefined): Tags | undefined {
   if (text === undefined || text === '') return undefined;
-  const pairs = text.split('&').map((pair): readonly [string, string] => {
-    const [key = '', value = '', ...more] = pair.split('=');
-    if (more.length > 0) throw invalidHeader(text);
-    return [decodeForm(key, text), decodeForm(value, text)];
-  });
+  const pairs = text
+    .split('&')
+    .filter((pair) => pair !== '')
+    .map((pair): readonly [string, string] => {
+      const [key = '', value = '', ...more] = pair.split('=');
+      if (more.length > 0) throw invalidHeader(text);
+      return [decodeForm(key, text), decodeForm(value, text)];
+    });
   if (new Set(pairs.map(([key]) => key)).size < pairs.length) throw invalidHeader(text);
   return checkTags(pairs, objectTagLimit);
 }

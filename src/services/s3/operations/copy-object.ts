@@ -34,7 +34,7 @@ import {
 } from './shared/copy-source.ts';
 import { type KeptHeaders, keptHeaders, keptStorageClass, storageClasses } from './shared/headers.ts';
 import { xmlTime } from './shared/list-reply.ts';
-import { putVersionReply } from './shared/object-read.ts';
+import { versionReply } from './shared/object-read.ts';
 
 interface Input {
   readonly source: CopySource;
@@ -141,7 +141,11 @@ export const copyObject = operation<Input>('CopyObject', {
           context: asked.context,
           beforeLargeBody: async (newWrap) =>
             target.early?.offer(
-              [...(await replyFor(newWrap)), ...customerKeyReply(call)],
+              [
+                ...(await replyFor(newWrap)),
+                ...customerKeyReply(call),
+                ...(bucket.value.versioning === 'Suspended' ? versionReply(bucket, {}) : []),
+              ],
               await predictVersion(bucket, target.key, s3.rows),
             ),
         },
@@ -164,7 +168,7 @@ export const copyObject = operation<Input>('CopyObject', {
       const row = await putRow({ written, copied, head, conditions, existed, lock }, target, call, s3);
       const sum = written.manifest.checksum;
       return {
-        headers: [...(await replyFor(row.wrap)), ...putVersionReply(row)],
+        headers: [...(await replyFor(row.wrap)), ...versionReply(bucket, row)],
         xml: [
           'CopyObjectResult',
           {

@@ -66,11 +66,11 @@ export const createBucket = operation<Input>('CreateBucket', {
     CreateBucketConfiguration: { LocationConstraint: location ?? null },
     ...(isLockable && { [LOCK]: true }),
   }),
-  async run(input, { name }, call, { rows, keys, serves }) {
+  async run(input, { name }, call, { rows, keys, regions }) {
     const { location, tags, isLockable, ownership } = input;
     if (!isBucketName(name)) throw invalidBucketName(name);
     const region = regionOf(location, call);
-    if (!serves(region)) throw wrongLocation(region, true);
+    if (regions.length > 0 && !regions.includes(region)) throw wrongLocation(region, true);
     const existing = await getBucket(rows, name);
     if (existing !== undefined) return present(name, existing.value, input, region, call);
     const row: BucketRow = {
@@ -80,6 +80,7 @@ export const createBucket = operation<Input>('CreateBucket', {
       key: await keys.createBucketKey(call.account, { [CONTEXT_KEY]: bucketArn(name) }),
       encryption: { algorithm: 'AES256' },
       hasDefaultEncryption: true,
+      ...(location === 'EU' && { location }),
       ...(tags && { tags }),
       ...(ownership !== undefined && ownership !== DEFAULT_OWNERSHIP && { ownership }),
       ...(isLockable && { versioning: 'Enabled', lock: {} }),
@@ -114,13 +115,17 @@ const hasSettings = (bucket: BucketRow, { isLockable, ownership, tags = {} }: In
 
 /**
  * Returns the Region of the new bucket. One endpoint serves all Regions, so the default is the Region of the call. Only
- * a call to us-east-1 may choose another.
+ * a call to us-east-1 may choose another, and us-east-1 itself is not a valid constraint.
  */
 function regionOf(location: string | undefined, call: S3Call): Region {
   const isOpen = location === undefined || location === '' || PLACEHOLDER_REGIONS.includes(location);
   const text = isOpen ? call.region : location === 'EU' ? 'eu-west-1' : location;
   const region = parseRegion(text);
-  if (region === undefined || (call.region !== FIRST_REGION && region !== call.region)) {
+  if (
+    region === undefined ||
+    location === FIRST_REGION ||
+    (call.region !== FIRST_REGION && region !== call.region)
+  ) {
     throw wrongLocation(text, call.region === FIRST_REGION);
   }
   return region;

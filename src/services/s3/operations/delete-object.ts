@@ -1,13 +1,18 @@
 import { ServiceError } from '../../../core/errors.ts';
+import type { HttpHead } from '../../../core/http-head.ts';
 import { assertDefined } from '../../../core/ids.ts';
 import { conditionActions, deleteConditionHeaders, deleteConditions } from '../model/conditions.ts';
-import { BYPASS_ACTION, bypassHeaders, wantsBypass } from '../model/lock.ts';
+import { BYPASS_ACTION, bypassHeaders, checkBypassable, wantsBypass } from '../model/lock.ts';
 import { type Removal, removeObjects } from '../model/versions/remove.ts';
 import { operation } from '../operation.ts';
 import { requestedVersion } from './shared/object-read.ts';
 
+interface Input extends Omit<Removal, 'key' | 'bypasses'> {
+  readonly head: HttpHead;
+}
+
 /** S3 API reference, "DeleteObject". An unconditional delete succeeds even if the object does not exist. */
-export const deleteObject = operation<Omit<Removal, 'key'>>('DeleteObject', {
+export const deleteObject = operation<Input>('DeleteObject', {
   method: 'DELETE',
   on: 'object',
   versionAction: 's3:DeleteObjectVersion',
@@ -17,11 +22,12 @@ export const deleteObject = operation<Omit<Removal, 'key'>>('DeleteObject', {
   decode: (request) => ({
     ...deleteConditions(request.head),
     version: requestedVersion(request),
-    bypasses: wantsBypass(request.head),
+    head: request.head,
   }),
   alsoNeeds: (removal) => conditionActions(removal, removal.version),
-  async run(removal, { bucket, key, may }, call, s3) {
-    const bypasses = removal.bypasses === true && (await may(BYPASS_ACTION));
+  async run({ head, ...removal }, { bucket, key, may }, call, s3) {
+    checkBypassable(head, bucket?.value.lock);
+    const bypasses = wantsBypass(head) && (await may(BYPASS_ACTION));
     const [removed = {}] = await removeObjects(
       assertDefined(bucket, 'bucket'),
       [{ ...removal, key, bypasses }],

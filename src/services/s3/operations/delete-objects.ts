@@ -10,7 +10,7 @@ import {
 import { accessDenied, noSuchVersion } from '../errors.ts';
 import { checkDocument, checksumHeaders } from '../model/checks.ts';
 import { conditionActions, parseSize, parseTime } from '../model/conditions.ts';
-import { BYPASS_ACTION, bypassHeaders, wantsBypass } from '../model/lock.ts';
+import { BYPASS_ACTION, bypassHeaders, checkBypassable, wantsBypass } from '../model/lock.ts';
 import { checkKey } from '../model/names.ts';
 import { type Removal, removeObjects } from '../model/versions/remove.ts';
 import { isVersionId } from '../model/versions/version-rows.ts';
@@ -47,6 +47,7 @@ export const deleteObjects = operation<Input>('DeleteObjects', {
   audit: ({ removals }) => ({ delete: { keys: removals.length } }),
   async run({ head, body, removals, quiet }, { bucket, refused: undeletable, may }, call, s3) {
     checkDocument(head, body, 'required');
+    checkBypassable(head, bucket?.value.lock);
     const refused = new Map(undeletable);
     const malformed = new Map<Removal, ServiceError>();
     const asked: Removal[] = [];

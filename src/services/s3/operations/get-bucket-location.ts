@@ -10,7 +10,7 @@ export const getBucketLocation = operation('GetBucketLocation', {
   anyRegion: true,
   decode: () => null,
   run(_, { bucket }) {
-    const { region } = assertDefined(bucket, 'bucket').value;
-    return { xml: ['LocationConstraint', region === 'us-east-1' ? {} : { '#text': region }] };
+    const { region, location = region } = assertDefined(bucket, 'bucket').value;
+    return { xml: ['LocationConstraint', region === 'us-east-1' ? {} : { '#text': location }] };
   },
 });

@@ -12,7 +12,7 @@ export const getBucketTagging = operation('GetBucketTagging', {
   decode: () => null,
   run(_, { bucket }) {
     const { id, value } = assertDefined(bucket, 'bucket');
-    if (value.tags === undefined) throw noSuchTagSet(id);
+    if (value.tags === undefined || Object.keys(value.tags).length === 0) throw noSuchTagSet(id);
     return { xml: ['Tagging', taggingXml(value.tags)] };
   },
 });

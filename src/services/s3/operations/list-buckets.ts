@@ -1,4 +1,5 @@
 import type { Region } from '../../../core/ids.ts';
+import { AWS_REGIONS } from '../../../core/regions.ts';
 import { invalidArgument } from '../errors.ts';
 import { bucketArn } from '../model/names.ts';
 import { bucketsByAccount } from '../model/rows.ts';
@@ -33,7 +34,7 @@ export const listBuckets = operation<Input>('ListBuckets', {
     max: countParameter(request, 'max-buckets', MAX_PAGE_SIZE),
     region: request.query.get('bucket-region') || undefined,
   }),
-  async run({ prefix, after, max, region }, _, call, { rows }) {
+  async run({ prefix, after, max, region }, _, call, { rows, regions }) {
     const start = `${call.account}/`;
     const found: { readonly name: string; readonly value: Listed }[] = [];
     let last = after;
@@ -46,6 +47,13 @@ export const listBuckets = operation<Input>('ListBuckets', {
       }
       full = page.length === PAGE;
     }
+    // A bucket can be in a Region that AWS does not have, so a name is refused only if it finds none.
+    if (
+      region !== undefined &&
+      found.length === 0 &&
+      ![...AWS_REGIONS, ...regions, call.region].some((known) => known === region)
+    )
+      throw invalidArgument(`Argument value ${region} is not a valid AWS Region`, 'bucket-region');
     const shown = found.slice(0, max);
     const next = found.length > max ? shown.at(-1)?.name : undefined;
     const Bucket = shown.map(({ name, value }) => ({

@@ -39,6 +39,7 @@ export const listObjectsV2 = operation<Input>('ListObjectsV2', {
     const listing = await listObjects(s3.rows, bucket.id, { ...input, after });
     const last = listing.entries.at(-1)?.key;
     return {
+      headers: ['x-amz-bucket-region', bucket.value.region],
       xml: [
         'ListBucketResult',
         {

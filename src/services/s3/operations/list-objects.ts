@@ -34,6 +34,9 @@ export const listObjects = operation<Input>('ListObjects', {
     const next =
       listing.truncated && delimiter !== '' && last !== undefined ? { NextMarker: encode(last) } : {};
     const reply = await listReply(input, listing, bucket, true, s3);
-    return { xml: ['ListBucketResult', { ...reply, Marker: encode(marker), ...next }] };
+    return {
+      headers: ['x-amz-bucket-region', bucket.value.region],
+      xml: ['ListBucketResult', { ...reply, Marker: encode(marker), ...next }],
+    };
   },
 });

@@ -2,6 +2,7 @@
 import type { HttpHead } from '../../../core/http-head.ts';
 import type { CorsHandler, Reply } from '../../../platform/api/protocol.ts';
 import { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
+import { requestIdHeaders } from '../../../platform/api/rest-xml/error-reply.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { badRequest } from '../errors.ts';
 import { type CorsRequest, corsHeaders, findRule } from '../model/buckets/cors.ts';
@@ -35,7 +36,7 @@ export class BucketCors implements CorsHandler {
     const { bucket } = parseRequestTarget(head, this.#domain);
     const cors = bucket === '' ? undefined : (await getBucket(this.#rows, bucket))?.value.cors;
     const { origin, method } = corsRequest(head);
-    const request = { origin, method: method === '' ? head.method : method, headers: [] };
+    const request = { origin, method, headers: [] };
     const rule = cors && findRule(cors, request);
     return rule === undefined ? [] : corsHeaders(rule, request);
   }
@@ -43,28 +44,34 @@ export class BucketCors implements CorsHandler {
   async #preflight(head: HttpHead, named: RequestTarget): Promise<Reply> {
     const { origin, method, headers } = corsRequest(head);
     if (origin === '') throw badRequest('Insufficient information. Origin request header needed.');
-    if (!['GET', 'PUT', 'HEAD', 'POST', 'DELETE'].includes(method))
-      throw badRequest(`Invalid Access-Control-Request-Method: ${method === '' ? 'null' : method}`);
+    if (!['GET', 'PUT', 'HEAD', 'POST', 'DELETE', 'OPTIONS'].includes(method))
+      throw badRequest(`Invalid Access-Control-Request-Method: ${method}`);
     const bucket = await getBucket(this.#rows, named.bucket);
-    if (bucket === undefined) throw forbidden('Bucket not found', method, named);
+    if (bucket === undefined) throw forbidden('Bucket not found', method, 'BUCKET');
     const { cors } = bucket.value;
-    if (cors === undefined) throw forbidden('CORS is not enabled for this bucket.', method, named);
+    if (cors === undefined) throw forbidden('CORS is not enabled for this bucket.', method, 'BUCKET');
     const rule = findRule(cors, { origin, method, headers });
-    if (rule === undefined) throw forbidden(NOT_ALLOWED, method, named);
-    return { status: 200, body: '', headers: corsHeaders(rule, { origin, method, headers }) };
+    if (rule === undefined)
+      throw forbidden(NOT_ALLOWED, method, named.encodedKey === '' ? 'BUCKET' : 'OBJECT');
+    return {
+      status: 200,
+      body: '',
+      requestIdHeaders,
+      headers: corsHeaders(rule, { origin, method, headers }),
+    };
   }
 }
 
 const corsRequest = (head: HttpHead): CorsRequest => ({
   origin: head.get('origin') ?? '',
-  method: head.get(METHOD) ?? '',
+  method: head.get(METHOD) || head.method,
   headers: (head.get(HEADERS) ?? '')
     .split(',')
     .map((name) => name.trim().toLowerCase())
     .filter((name) => name !== ''),
 });
 
-const forbidden = (message: string, method: string, { encodedKey }: RequestTarget): RestXmlError =>
+const forbidden = (message: string, method: string, ResourceType: 'BUCKET' | 'OBJECT'): RestXmlError =>
   new RestXmlError(403, 'AccessForbidden', `CORSResponse: ${message}`, {
-    elements: { Method: method, ResourceType: encodedKey === '' ? 'BUCKET' : 'OBJECT' },
+    elements: { Method: method, ResourceType },
   });

@@ -11,7 +11,12 @@ import { isAclHeader } from '../model/buckets/acl-request.ts';
 import type { SupportedHeaders } from '../model/s3.ts';
 import type { S3Operation } from '../operation.ts';
 import { isKeptHeader } from '../operations/shared/headers.ts';
-import { PRESIGNED, type RequestTarget, type S3Request } from '../operations/shared/request.ts';
+import {
+  PRESIGNED,
+  QUERY_CONDITIONS,
+  type RequestTarget,
+  type S3Request,
+} from '../operations/shared/request.ts';
 import { isIgnored, isSupported, readParameters } from './ignored-headers.ts';
 
 /** Headers that every operation supports. Signatures and bodies are checked elsewhere. */
@@ -75,8 +80,10 @@ function checkPart(query: RequestTarget['query']): void {
   if (number === undefined && upload !== undefined) throw uploadMethodNotAllowed();
 }
 
-/** `x-amz-...` parameters pass here, because `checkSupported` checks them as headers. */
-function isKnown({ method, marker, query }: S3Operation, name: string): boolean {
+/** Conditions and `x-amz-...` parameters pass here, because `checkSupported` checks them as headers. */
+function isKnown({ method, marker, query, body }: S3Operation, name: string): boolean {
+  // The signature of a form does not cover its query.
+  if (QUERY_CONDITIONS.includes(name)) return body !== 'form';
   if (name === marker?.[0] || query?.includes(name) || OWN.test(name)) return true;
   if (PRESIGNED.test(name) || name.startsWith('x-amz-')) return true;
   // Version 2 of the AWS SDK for JavaScript repeats standard headers in presigned URLs. Only the headers count.

@@ -9,7 +9,7 @@ import { ServiceError } from '../../../core/errors.ts';
 import type { HttpHead } from '../../../core/http-head.ts';
 import { assertDefined, parseAccountId, type Region } from '../../../core/ids.ts';
 import type { BufferedRoute, Protocol, Reply, Route, StreamedRoute } from '../../../platform/api/protocol.ts';
-import { errorReply } from '../../../platform/api/rest-xml/error-reply.ts';
+import { errorReply, requestIdHeaders } from '../../../platform/api/rest-xml/error-reply.ts';
 import { declaredHash, openPayload, type Payload } from '../../../platform/api/rest-xml/payload.ts';
 import { DECLARATION, MAX_SHORT_XML, writeXml, XML_TYPE } from '../../../platform/api/rest-xml/xml.ts';
 import { type BoundOperation, bindOperations, type Fields } from '../../../platform/api/services.ts';
@@ -53,9 +53,8 @@ import { PostedForm } from './posted-form.ts';
 import { isPresignedV2, parsePresignedV2, withoutSignatureV2 } from './signature-v2.ts';
 
 const NAMESPACE = 'http://s3.amazonaws.com/doc/2006-03-01/';
-const REQUEST_ID = 'x-amz-request-id';
 const openingOf = (headers: readonly string[] | undefined) =>
-  headers && { status: 200, headers, contentType: XML_TYPE, requestIdHeader: REQUEST_ID, body: DECLARATION };
+  headers && { status: 200, headers, contentType: XML_TYPE, requestIdHeaders, body: DECLARATION };
 /** S3's size limit for a single PutObject. */
 const OBJECT_MAX = 5 * 1024 ** 3;
 const SCOPE = /\/s3\/aws4_request\b/;
@@ -154,7 +153,7 @@ export class S3Protocol implements Protocol {
   errorReply(error: ServiceError): Reply {
     const clientError =
       error instanceof UnservedRegion ? wrongRegion(error.requestedRegion, this.#home) : clientErrorOf(error);
-    return errorReply(clientError, REQUEST_ID, isAccountRequest);
+    return errorReply(clientError, isAccountRequest);
   }
 
   /** Whether a request is for S3: it is signed for S3, or it has no signature and names a bucket. */
@@ -213,7 +212,8 @@ export class S3Protocol implements Protocol {
     return {
       streamed: false,
       bound: this.#boundOf(row),
-      bodyLimit: row.bodyLimit ?? (row.body === 'document' ? MAX_SHORT_XML : 0),
+      // S3 ignores the body of a GET.
+      bodyLimit: row.bodyLimit ?? (row.body === 'document' || row.method === 'GET' ? MAX_SHORT_XML : 0),
       payloadHash: () => declared,
       ...(early && { opening: () => openingOf(early.send()) }),
       decode: (head, body) => {
@@ -279,7 +279,7 @@ function credentialText(head: HttpHead): string {
 
 function encode(output: unknown): Reply {
   const { status = 200, headers = [], xml, json, stream } = output as S3Answer;
-  const reply = { status, headers, requestIdHeader: REQUEST_ID };
+  const reply = { status, headers, requestIdHeaders };
   if (stream !== undefined) return { ...reply, body: '', stream };
   if (json !== undefined) return { ...reply, contentType: 'application/json', body: json };
   if (xml === undefined) return { ...reply, body: '' };

@@ -7,7 +7,7 @@ import type { SignedV2 } from '../../../platform/auth/authenticator.ts';
 import { accessDenied, invalidRequest } from '../errors.ts';
 import type { S3Operation } from '../operation.ts';
 import { overrideParameters } from '../operations/shared/headers.ts';
-import { createRequest, type RequestTarget } from '../operations/shared/request.ts';
+import { createRequest, QUERY_CONDITIONS, type RequestTarget } from '../operations/shared/request.ts';
 
 /** The parameters of object operations that clients sign, in the order of the string to sign. */
 const signedParameters = [
@@ -71,7 +71,7 @@ function checkCovered(
   { query }: RequestTarget,
 ): void {
   const isUnsigned = (each = '') => query.has(each) && each !== '' && !signedParameters.includes(each);
-  if (on !== 'object' || [marker?.[0], requires, ...read].some(isUnsigned))
+  if (on !== 'object' || [marker?.[0], requires, ...read, ...QUERY_CONDITIONS].some(isUnsigned))
     throw needsVersion4(`this ${name} request`);
   // Programs often sign untrusted file names, and one that ends in `&versionId=...` has the same signature.
   if (query.has('versionId') && overrideParameters.some((each) => query.has(each)))

@@ -32,9 +32,11 @@ interface Grant {
 /** Whether the lowercase header name is `x-amz-acl` or a grant header. */
 export const isAclHeader = (name: string): boolean => name === ACL || name.startsWith(GRANT);
 
-/** Returns the ACL in the headers, if any. Throws InvalidArgument or InvalidRequest. */
+/** Returns the ACL in the headers, if any. An empty `x-amz-acl` counts as absent. Throws InvalidArgument or InvalidRequest. */
 export function aclInHeaders({ names, values }: HttpHead): RequestedAcl | undefined {
-  const found = names.flatMap((name, i) => (isAclHeader(name) ? [[name, values[i] ?? ''] as const] : []));
+  const found = names
+    .flatMap((name, i) => (isAclHeader(name) ? [[name, values[i] ?? ''] as const] : []))
+    .filter(([name, value]) => name !== ACL || value !== '');
   if (found.length === 0) return undefined;
   const canned = found.find(([name]) => name === ACL)?.[1];
   if (canned !== undefined && !cannedLists.includes(canned)) throw invalidArgument('', ACL, canned);

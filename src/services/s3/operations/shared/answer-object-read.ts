@@ -33,7 +33,7 @@ export function answerObjectRead(
     if (described.row.value.wrap.by === 'kms') checkKmsSignature(call);
     await checkCustomerKey(bucket, key, described, call, s3);
     const part = await rangeOfPart(question, bucket, key, described, s3);
-    const reply = objectReply(question, bucket, described, part);
+    const reply = objectReply(question, bucket, described, call.time, part);
     if (reply.status === 304) return reply;
     const { row, head } = described;
     const isCurrent = row.id === objectRowId(bucket.id, key);

@@ -85,7 +85,7 @@ export function openSource(
   const conditions = { get: (name: string) => head.get(`${COPY_SOURCE}-${name}`) };
   return useObject(bucket, { key, version }, s3, async (source) => {
     const state = { etag: source.head.etag, modified: source.row.value.modified };
-    if (notModified(conditions, state, `${COPY_SOURCE}-`)) {
+    if (notModified(conditions, state, call.time, `${COPY_SOURCE}-`)) {
       const failed = conditions.get('if-none-match') === undefined ? 'If-Modified-Since' : 'If-None-Match';
       throw preconditionFailed(`${COPY_SOURCE}-${failed}`);
     }

@@ -65,7 +65,7 @@ export function parseVersionId(version: string, name: string): string {
   return version;
 }
 
-/** Returns the version id header for a write. S3 omits it while versioning is suspended. */
+/** Returns the version id header for an upload. S3 omits it while versioning is suspended. */
 export const putVersionReply = (row: ObjectRow): readonly string[] =>
   row.version === undefined ? [] : ['x-amz-version-id', row.version];
 
@@ -112,6 +112,7 @@ export function objectReply(
   { request }: ObjectReadRequest,
   bucket: StoredBucket,
   { row, head: about }: ObjectWithHead,
+  now: number,
   part?: Range,
 ): ObjectReply {
   const { head } = request;
@@ -125,7 +126,7 @@ export function objectReply(
     ...versionReply(bucket, row.value),
   ];
   const whole = { start: 0, end: size };
-  if (notModified(head, { etag, modified })) return { status: 304, headers: tags, range: whole };
+  if (notModified(head, { etag, modified }, now)) return { status: 304, headers: tags, range: whole };
   const asked = isUnchanged(head, { etag, modified }) ? parseRange(head.get('range'), size) : undefined;
   const range = part ?? asked;
   const headers = [

@@ -47,6 +47,10 @@ function bucketInHost(host: string, domain: string): string | undefined {
 export const PRESIGNED =
   /^X-Amz-(?:Algorithm|Credential|Date|Expires|SignedHeaders|Signature|Security-Token|Content-Sha256)$/;
 
+/** The conditions that a query may carry in place of headers. */
+export const QUERY_CONDITIONS: readonly string[] = ['if-match', 'if-none-match'];
+const QUERY_HEADER = /^(?:x-amz-|if-(?:none-)?match$)/i;
+
 /** Returns the first value of each parameter. Invalid percent escapes are kept, and `+` is a space. */
 function parseQuery(query: string): ReadonlyMap<string, string> {
   const found = new Map<string, string>();
@@ -54,13 +58,13 @@ function parseQuery(query: string): ReadonlyMap<string, string> {
   // URLSearchParams would drop a leading `?`, which a signature treats as part of the name.
   for (const [sent, value] of new URLSearchParams(`&${query}`)) {
     // These parameters stand for headers, whose names are case-insensitive. The AWS SDK for Go capitalises them.
-    const name = /^x-amz-/i.test(sent) && !PRESIGNED.test(sent) ? sent.toLowerCase() : sent;
+    const name = QUERY_HEADER.test(sent) && !PRESIGNED.test(sent) ? sent.toLowerCase() : sent;
     if (!found.has(name)) found.set(name, value);
   }
   return found;
 }
 
-/** Decodes the key and turns `x-amz-...` parameters into headers. Throws ServiceError if either is invalid. */
+/** Decodes the key and the headers in the query. Throws ServiceError if either is invalid. */
 export const createRequest = (
   head: HttpHead,
   named: RequestTarget,
@@ -87,15 +91,22 @@ function joinRepeatedHeaders(head: HttpHead): HttpHead {
 /** These parameters are ignored: SDKs presign URLs with the checksum of an empty body, whatever is uploaded later. */
 const EMPTY_BODY_CHECKSUM = /^x-amz-(?:checksum-(?!(?:mode|algorithm|type)$)|sdk-checksum-algorithm$)/;
 
-/** Adds the `x-amz-...` parameters as headers, because a presigned URL may carry headers in its query. */
+/**
+ * Adds the `x-amz-...` parameters and the conditions as headers, because a presigned URL may carry headers in its query.
+ * Operations and policies see only the result. A condition in the query replaces the header of its name: that header
+ * need not be signed, so the holder of a URL could otherwise choose another condition.
+ */
 function withQueryHeaders(head: HttpHead, query: RequestTarget['query']): HttpHead {
-  const moved = [...query].filter(
-    ([name]) => name.startsWith('x-amz-') && !EMPTY_BODY_CHECKSUM.test(name) && head.get(name) === undefined,
+  const moved = [...query].filter(([name]) =>
+    name.startsWith('x-amz-')
+      ? !EMPTY_BODY_CHECKSUM.test(name) && head.get(name) === undefined
+      : QUERY_CONDITIONS.includes(name),
   );
   if (moved.length === 0) return head;
-  const lines = head.names.flatMap((name, i) => [name, head.values[i] ?? '']);
-  const target = `${head.path}?${head.query}`;
-  return new HttpHead(head.method, target, [...lines, ...moved.flatMap(headerLine)], head.sourceIp);
+  const replaced = QUERY_CONDITIONS.filter((name) => query.has(name));
+  const kept = head.names.flatMap((name, i) => (replaced.includes(name) ? [] : [name, head.values[i] ?? '']));
+  const lines = [...kept, ...moved.flatMap(headerLine)];
+  return new HttpHead(head.method, `${head.path}?${head.query}`, lines, head.sourceIp, head.tlsVersion);
 }
 
 /**
