@@ -29,6 +29,9 @@ const describe = async (id: string, as?: BotoCaller) =>
   (await ec2('DescribeVolumes', { VolumeIds: [id] }, as)).Volumes[0];
 const describeSnapshot = async (id: string, as?: BotoCaller) =>
   (await ec2('DescribeSnapshots', { SnapshotIds: [id] }, as)).Snapshots[0];
+const devicesOf = async (id: string, as?: BotoCaller) =>
+  (await ec2('DescribeInstances', { InstanceIds: [id] }, as)).Reservations[0].Instances[0]
+    .BlockDeviceMappings;
 const grantsOf = async (KeyId: string) => (await site.kms('ListGrants', { KeyId })).Grants;
 const keyArnOf = async (KeyId: string) => (await site.kms('DescribeKey', { KeyId })).KeyMetadata.Arn;
 
@@ -73,6 +76,17 @@ test('a volume goes through the states that the waiters expect', async () => {
   assert.equal((await ec2('AttachVolume', { VolumeId, ...place })).State, 'attaching');
   await ec2('wait VolumeInUse', ids);
   assert.partialDeepStrictEqual((await describe(VolumeId)).Attachments, [{ ...place, State: 'attached' }]);
+  assert.partialDeepStrictEqual(await devicesOf(place.InstanceId), [
+    { DeviceName: place.Device, Ebs: { VolumeId, Status: 'attached' } },
+  ]);
+  assert.deepEqual(
+    [await devicesOf(`${place.InstanceId}000000000`), await devicesOf(place.InstanceId, other)],
+    [[], []],
+  );
+  const Filters = [{ Name: 'attachment-status.instance-id', Values: [place.InstanceId] }];
+  assert.partialDeepStrictEqual((await ec2('DescribeVolumeStatus', { Filters })).VolumeStatuses, [
+    { VolumeId },
+  ]);
   await refused('VolumeInUse', 'AttachVolume', { VolumeId, ...place, Device: '/dev/sdg' });
   await refused('InvalidParameterValue', 'AttachVolume', { VolumeId: await create(), ...place });
   await refused('VolumeInUse', 'DeleteVolume', { VolumeId });
@@ -88,6 +102,7 @@ test('a volume goes through the states that the waiters expect', async () => {
 
   assert.equal((await ec2('DetachVolume', { VolumeId })).State, 'detaching');
   await ec2('wait VolumeAvailable', ids);
+  assert.deepEqual(await devicesOf(place.InstanceId), []);
   await ec2('DeleteVolume', { VolumeId });
   await ec2('wait VolumeDeleted', ids);
 });
@@ -142,11 +157,14 @@ test('a dry run checks permissions and changes nothing', async () => {
   assert.deepEqual((await ec2('DescribeVolumes')).Volumes, before);
 });
 
-test('a client token creates one volume, even in concurrent calls', async () => {
+test('a client token creates one volume, even in concurrent calls or after a deletion', async () => {
   const [id, ...others] = await Promise.all([1, 2, 3].map(() => site.newVolume({ ClientToken: 'once' })));
   assert.deepEqual(others, [id, id]);
   await refused('IdempotentParameterMismatch', 'CreateVolume', { ...empty, Size: 2, ClientToken: 'once' });
-  assert.notEqual(await create({ ClientToken: 'once' }, other), id);
+  const VolumeId = await create({ ClientToken: 'once' }, other);
+  assert.notEqual(VolumeId, id);
+  await ec2('DeleteVolume', { VolumeId }, other);
+  await refused('IdempotentParameterMismatch', 'CreateVolume', { ...empty, ClientToken: 'once' }, other);
 });
 
 test('listings have filters and pages, and tags can be changed', async () => {

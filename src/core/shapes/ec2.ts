@@ -204,6 +204,20 @@ export interface DescribeInstancesRequest {
   readonly NextToken?: string | undefined;
 }
 
+export type AttachmentStatus = 'attaching' | 'attached' | 'detaching' | 'detached';
+
+export interface EbsInstanceBlockDevice {
+  readonly AttachTime?: number | undefined;
+  readonly DeleteOnTermination?: boolean | undefined;
+  readonly Status?: AttachmentStatus | undefined;
+  readonly VolumeId?: string | undefined;
+}
+
+export interface InstanceBlockDeviceMapping {
+  readonly DeviceName?: string | undefined;
+  readonly Ebs?: EbsInstanceBlockDevice | undefined;
+}
+
 export type InstanceStateName =
   | 'pending'
   | 'running'
@@ -218,6 +232,7 @@ export interface InstanceState {
 }
 
 export interface Instance {
+  readonly BlockDeviceMappings?: readonly InstanceBlockDeviceMapping[] | undefined;
   readonly InstanceId?: string | undefined;
   readonly State?: InstanceState | undefined;
 }
@@ -231,6 +246,22 @@ export interface Reservation {
 export interface DescribeInstancesResult {
   readonly NextToken?: string | undefined;
   readonly Reservations?: readonly Reservation[] | undefined;
+}
+
+export interface DescribeRegionsRequest {
+  readonly AllRegions?: boolean | undefined;
+  readonly DryRun?: boolean | undefined;
+  readonly Filters?: readonly Filter[] | undefined;
+  readonly RegionNames?: readonly string[] | undefined;
+}
+
+export interface Region {
+  readonly OptInStatus?: string | undefined;
+  readonly RegionName?: string | undefined;
+}
+
+export interface DescribeRegionsResult {
+  readonly Regions?: readonly Region[] | undefined;
 }
 
 export type SnapshotAttributeName = 'productCodes' | 'createVolumePermission';
@@ -296,6 +327,10 @@ export interface DescribeVolumeStatusRequest {
   readonly VolumeIds?: readonly string[] | undefined;
 }
 
+export interface VolumeStatusAttachmentStatus {
+  readonly InstanceId?: string | undefined;
+}
+
 export interface VolumeStatusEvent {
   readonly Description?: string | undefined;
   readonly EventType?: string | undefined;
@@ -316,6 +351,7 @@ export interface VolumeStatusInfo {
 }
 
 export interface VolumeStatusItem {
+  readonly AttachmentStatuses?: readonly VolumeStatusAttachmentStatus[] | undefined;
   readonly AvailabilityZone?: string | undefined;
   readonly Events?: readonly VolumeStatusEvent[] | undefined;
   readonly VolumeId?: string | undefined;
@@ -735,6 +771,23 @@ const describeInstancesRequest: StructureShape = {
   wireNames: { Filters: 'Filter', InstanceIds: 'InstanceId' },
 };
 
+export const attachmentStatusValues = ['attaching', 'attached', 'detaching', 'detached'] as const;
+const attachmentStatus: Shape = { type: 'string', enum: attachmentStatusValues };
+
+const ebsInstanceBlockDevice: StructureShape = {
+  type: 'structure',
+  members: { AttachTime: dateTime, DeleteOnTermination: boolean, Status: attachmentStatus, VolumeId: string },
+  required: [],
+};
+
+const instanceBlockDeviceMapping: StructureShape = {
+  type: 'structure',
+  members: { DeviceName: string, Ebs: ebsInstanceBlockDevice },
+  required: [],
+};
+
+const instanceBlockDeviceMappingList: Shape = { type: 'list', member: instanceBlockDeviceMapping };
+
 export const instanceStateNameValues = [
   'pending',
   'running',
@@ -753,9 +806,9 @@ const instanceState: StructureShape = {
 
 const instance: StructureShape = {
   type: 'structure',
-  members: { InstanceId: string, State: instanceState },
+  members: { BlockDeviceMappings: instanceBlockDeviceMappingList, InstanceId: string, State: instanceState },
   required: [],
-  wireNames: { State: 'InstanceState' },
+  wireNames: { BlockDeviceMappings: 'BlockDeviceMapping', State: 'InstanceState' },
 };
 
 const instanceList: Shape = { type: 'list', member: instance };
@@ -774,6 +827,28 @@ const describeInstancesResult: StructureShape = {
   members: { NextToken: string, Reservations: reservationList },
   required: [],
   wireNames: { Reservations: 'ReservationSet' },
+};
+
+const describeRegionsRequest: StructureShape = {
+  type: 'structure',
+  members: { AllRegions: boolean, DryRun: boolean, Filters: filterList, RegionNames: resourceIdList },
+  required: [],
+  wireNames: { Filters: 'Filter', RegionNames: 'RegionName' },
+};
+
+const region: StructureShape = {
+  type: 'structure',
+  members: { OptInStatus: string, RegionName: string },
+  required: [],
+};
+
+const regionList: Shape = { type: 'list', member: region };
+
+const describeRegionsResult: StructureShape = {
+  type: 'structure',
+  members: { Regions: regionList },
+  required: [],
+  wireNames: { Regions: 'RegionInfo' },
 };
 
 export const snapshotAttributeNameValues = ['productCodes', 'createVolumePermission'] as const;
@@ -868,6 +943,14 @@ const describeVolumeStatusRequest: StructureShape = {
   wireNames: { Filters: 'Filter', VolumeIds: 'VolumeId' },
 };
 
+const volumeStatusAttachmentStatus: StructureShape = {
+  type: 'structure',
+  members: { InstanceId: string },
+  required: [],
+};
+
+const volumeStatusAttachmentStatusList: Shape = { type: 'list', member: volumeStatusAttachmentStatus };
+
 const volumeStatusEvent: StructureShape = {
   type: 'structure',
   members: { Description: string, EventType: string },
@@ -899,6 +982,7 @@ const volumeStatusInfo: StructureShape = {
 const volumeStatusItem: StructureShape = {
   type: 'structure',
   members: {
+    AttachmentStatuses: volumeStatusAttachmentStatusList,
     AvailabilityZone: string,
     Events: volumeStatusEventsList,
     VolumeId: string,
@@ -1062,6 +1146,11 @@ export const operations = {
     'DescribeInstances',
     describeInstancesRequest,
     describeInstancesResult,
+  ),
+  DescribeRegions: op<DescribeRegionsRequest, DescribeRegionsResult>(
+    'DescribeRegions',
+    describeRegionsRequest,
+    describeRegionsResult,
   ),
   DescribeSnapshotAttribute: op<DescribeSnapshotAttributeRequest, DescribeSnapshotAttributeResult>(
     'DescribeSnapshotAttribute',

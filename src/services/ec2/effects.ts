@@ -12,6 +12,7 @@ export const effects = {
   DeleteVolume: 'none',
   DescribeAvailabilityZones: 'none',
   DescribeInstances: 'none',
+  DescribeRegions: 'none',
   DescribeSnapshotAttribute: 'none',
   DescribeSnapshots: 'none',
   DescribeTags: 'none',

@@ -31,6 +31,7 @@ const members = [
   'Throughput',
   'VolumeType',
 ] as const;
+const TOKEN_MISMATCH = 'IdempotentParameterMismatch';
 
 /** EC2 API reference, "CreateVolume". An unusable key fails the call, whereas AWS lets the volume fail later. */
 export const createVolume = operation('CreateVolume', {
@@ -40,7 +41,7 @@ export const createVolume = operation('CreateVolume', {
   readOnly: false,
   async run(input, call, { planned, source, findKeyArn }, ec2) {
     const { id, size, performance, snapshotId } = planned;
-    const token = await claimToken(ec2.rows, call, input, id, 'IdempotentParameterMismatch');
+    const token = await claimToken(ec2.rows, call, input, id, TOKEN_MISMATCH);
     if (token.earlier) return describeEarlier(ec2, call, token.earlier);
     if (snapshotId) snapshotResource.require(source, snapshotId);
     else if (input.Size === undefined) throw missingParameter('Size or SnapshotId');
@@ -118,5 +119,10 @@ function zoneOf(
 async function describeEarlier({ rows }: Ec2, call: ServiceCall, volumeId: string): Promise<Volume> {
   const found = await findVolume(rows, call, volumeId);
   call.record.responseElements = { volumeId };
-  return found ? volumeOf(found.value) : { VolumeId: volumeId, State: 'deleted' };
+  if (found !== undefined) return volumeOf(found.value);
+  // Kubernetes' EBS CSI driver retries with a new token when it receives this code.
+  throw new ServiceError(
+    TOKEN_MISMATCH,
+    `The client token was already used for ${volumeId}, which is deleted.`,
+  );
 }

@@ -1,11 +1,16 @@
 import type { AvailabilityZone } from '../../../core/shapes/ec2.ts';
 import { operation } from '../ec2.ts';
-import { compileFilters, type Filters } from '../rules/listing.ts';
+import { absent, compileFilters, type Filters } from '../rules/listing.ts';
 import { onRegion } from '../rules/targets.ts';
 import { zoneIdOf, zonesOf } from '../rules/zones.ts';
 
 const filters: Filters<AvailabilityZone> = {
+  'group-long-name': absent,
+  'group-name': (zone) => zone.GroupName,
+  message: absent,
   'opt-in-status': (zone) => zone.OptInStatus,
+  'parent-zone-id': absent,
+  'parent-zone-name': absent,
   'region-name': (zone) => zone.RegionName,
   state: (zone) => zone.State,
   'zone-id': (zone) => zone.ZoneId,

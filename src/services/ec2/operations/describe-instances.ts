@@ -1,9 +1,12 @@
 import { ServiceError } from '../../../core/errors.ts';
-import type { Instance } from '../../../core/shapes/ec2.ts';
+import type { Instance, InstanceBlockDeviceMapping } from '../../../core/shapes/ec2.ts';
+import type { Rows } from '../../../platform/database/rows-contract.ts';
+import type { ServiceCall } from '../../../platform/service/operation.ts';
 import { operation } from '../ec2.ts';
-import { isWellFormed } from '../resources.ts';
-import { compileFilters, distinctIds } from '../rules/listing.ts';
+import { findVolume, isWellFormed, rowId } from '../resources.ts';
+import { compileFilters, distinctIds, MAX_ROWS } from '../rules/listing.ts';
 import { onRegion } from '../rules/targets.ts';
+import { deviceTable } from '../tables.ts';
 
 export function requireInstanceId(id: string): void {
   if (!isWellFormed('i', id))
@@ -22,7 +25,7 @@ export const describeInstances = operation('DescribeInstances', {
   accepts: 'all',
   audit: ['InstanceIds'],
   readOnly: true,
-  run({ InstanceIds = [], Filters }, call) {
+  async run({ InstanceIds = [], Filters }, call, _found, { rows }) {
     const ids = [...distinctIds(InstanceIds)];
     for (const id of ids) requireInstanceId(id);
     const isMatch = compileFilters<Instance>(
@@ -30,9 +33,14 @@ export const describeInstances = operation('DescribeInstances', {
       call,
       Filters,
     );
-    const instances = ids.map(
-      (InstanceId): Instance => ({ InstanceId, State: { Code: 16, Name: 'running' } }),
-    );
+    const instances = await Array.fromAsync(ids, async (InstanceId): Promise<Instance> => {
+      await call.budget.nextItem();
+      return {
+        InstanceId,
+        State: { Code: 16, Name: 'running' },
+        BlockDeviceMappings: await devicesOf(rows, call, InstanceId),
+      };
+    });
     return {
       Reservations: instances
         .filter(isMatch)
@@ -40,3 +48,21 @@ export const describeInstances = operation('DescribeInstances', {
     };
   },
 });
+
+/** Kubernetes' EBS CSI driver looks here to see whether an earlier AttachVolume succeeded. */
+async function devicesOf(
+  rows: Rows,
+  call: ServiceCall,
+  instanceId: string,
+): Promise<InstanceBlockDeviceMapping[]> {
+  const devices = await rows.scan(deviceTable, rowId(call, `${instanceId}/`), { limit: MAX_ROWS });
+  const mappings: InstanceBlockDeviceMapping[] = [];
+  for (const { volumeId: VolumeId } of devices.map(({ value }) => value)) {
+    const attachment = (await findVolume(rows, call, VolumeId))?.value.attachment;
+    // The volume may have been detached since the scan.
+    if (attachment?.instanceId !== instanceId) continue;
+    const { device: DeviceName, state: Status, time: AttachTime } = attachment;
+    mappings.push({ DeviceName, Ebs: { VolumeId, Status, AttachTime, DeleteOnTermination: false } });
+  }
+  return mappings;
+}

@@ -1,7 +1,7 @@
 import { operation } from '../ec2.ts';
 import { findSnapshot, rowId, snapshotResource } from '../resources.ts';
 import { snapshotOf } from '../responses.ts';
-import { listPage, scanAfter, tagFilters, timeText } from '../rules/listing.ts';
+import { absent, listPage, scanAfter, tagFilters, timeText } from '../rules/listing.ts';
 import { onRegion } from '../rules/targets.ts';
 import { type SnapshotRecord, shareTable, snapshotTable } from '../tables.ts';
 
@@ -35,13 +35,14 @@ export const describeSnapshots = operation('DescribeSnapshots', {
       ...tagFilters,
       description: (snapshot) => snapshot.Description,
       encrypted: (snapshot) => snapshot.Encrypted,
-      'owner-alias': () => undefined,
+      'owner-alias': absent,
       'owner-id': (snapshot) => snapshot.OwnerId,
       progress: (snapshot) => snapshot.Progress,
       'snapshot-id': (snapshot) => snapshot.SnapshotId,
       'start-time': (snapshot) => timeText(snapshot.StartTime),
       status: (snapshot) => snapshot.State,
       'storage-tier': (snapshot) => snapshot.StorageTier,
+      'transfer-type': () => 'standard',
       'volume-id': (snapshot) => snapshot.VolumeId,
       'volume-size': (snapshot) => snapshot.VolumeSize,
     });

@@ -3,7 +3,7 @@ import { ServiceError } from '../../../core/errors.ts';
 import type { VolumeStatusItem } from '../../../core/shapes/ec2.ts';
 import { operation } from '../ec2.ts';
 import { modificationsOf, volumeOf } from '../responses.ts';
-import { listPage, tagFilters, timeText, volumeSource } from '../rules/listing.ts';
+import { absent, listPage, tagFilters, timeText, volumeSource } from '../rules/listing.ts';
 import { onRegion } from '../rules/targets.ts';
 import type { VolumeRecord } from '../tables.ts';
 
@@ -26,6 +26,8 @@ export const describeVolumes = operation('DescribeVolumes', {
       encrypted: (volume) => volume.Encrypted,
       'fast-restored': () => false,
       'multi-attach-enabled': () => false,
+      'operator.managed': () => false,
+      'operator.principal': absent,
       size: (volume) => volume.Size,
       'snapshot-id': (volume) => volume.SnapshotId,
       status: (volume) => volume.State,
@@ -52,10 +54,12 @@ export const describeVolumesModifications = operation('DescribeVolumesModificati
       'original-iops': (change) => change.OriginalIops,
       'original-size': (change) => change.OriginalSize,
       'original-volume-type': (change) => change.OriginalVolumeType,
+      originalMultiAttachEnabled: () => false,
       'start-time': (change) => timeText(change.StartTime),
       'target-iops': (change) => change.TargetIops,
       'target-size': (change) => change.TargetSize,
       'target-volume-type': (change) => change.TargetVolumeType,
+      targetMultiAttachEnabled: () => false,
       'volume-id': (change) => change.VolumeId,
     });
     return { VolumesModifications: items, NextToken };
@@ -68,7 +72,7 @@ export const describeVolumeStatus = operation('DescribeVolumeStatus', {
   async run(input, call, _found, { rows, attachments }) {
     const isUnserved = await attachments.findImpaired();
     const statusOf = (volume: VolumeRecord): VolumeStatusItem[] => {
-      const { id, zone, state, stateMessage } = volume;
+      const { id, zone, state, stateMessage, attachment } = volume;
       const isImpaired = state === 'error' || isUnserved(volume);
       const Description =
         stateMessage ?? 'The volume cannot be served. Check its KMS key and the grant for EC2.';
@@ -76,6 +80,7 @@ export const describeVolumeStatus = operation('DescribeVolumeStatus', {
         {
           VolumeId: id,
           AvailabilityZone: zone,
+          AttachmentStatuses: attachment && [{ InstanceId: attachment.instanceId }],
           VolumeStatus: {
             Status: isImpaired ? 'impaired' : 'ok',
             Details: [{ Name: 'io-enabled', Status: isImpaired ? 'failed' : 'passed' }],
@@ -86,7 +91,19 @@ export const describeVolumeStatus = operation('DescribeVolumeStatus', {
     };
     const source = volumeSource(rows, call, input.VolumeIds);
     const { items, NextToken } = await listPage(input, call, source, statusOf, {
+      'action.code': absent,
+      'action.description': absent,
+      'action.event-id': absent,
+      'attachment-status.instance-id': (item) => item.AttachmentStatuses?.map(({ InstanceId }) => InstanceId),
+      'attachment-status.io-performance': absent,
       'availability-zone': (item) => item.AvailabilityZone,
+      'event.description': (item) => item.Events?.map(({ Description }) => Description),
+      'event.event-id': absent,
+      'event.event-type': (item) => item.Events?.map(({ EventType }) => EventType),
+      'event.not-after': absent,
+      'event.not-before': absent,
+      'volume-status.details-name': (item) => item.VolumeStatus?.Details?.map(({ Name }) => Name),
+      'volume-status.details-status': (item) => item.VolumeStatus?.Details?.map(({ Status }) => Status),
       'volume-status.status': (item) => item.VolumeStatus?.Status,
     });
     return { VolumeStatuses: items, NextToken };

@@ -6,6 +6,7 @@ export { deleteSnapshot } from './delete-snapshot.ts';
 export { deleteVolume } from './delete-volume.ts';
 export { describeAvailabilityZones } from './describe-availability-zones.ts';
 export { describeInstances } from './describe-instances.ts';
+export { describeRegions } from './describe-regions.ts';
 export { describeSnapshots } from './describe-snapshots.ts';
 export { describeVolumeStatus, describeVolumes, describeVolumesModifications } from './describe-volumes.ts';
 export { detachVolume } from './detach-volume.ts';

@@ -20,6 +20,9 @@ export type Filters<Item> = Readonly<
   Record<string, (item: Item, tagKey: string) => Value | readonly Value[]>
 >;
 
+/** The filter for a property that no item has here. It matches nothing. */
+export const absent = (): undefined => undefined;
+
 export const tagFilters: Filters<{ readonly Tags?: readonly Tag[] | undefined }> = {
   'tag:': ({ Tags }, key) => Tags?.find(({ Key }) => Key === key)?.Value,
   'tag-key': ({ Tags }) => Tags?.map(({ Key }) => Key),
