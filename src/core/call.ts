@@ -184,8 +184,11 @@ export interface Call<Change = unknown> {
   readonly commit: Commit<Change>;
 }
 
-/** The values of a condition key, or undefined if the request does not have the key. */
-export type ConditionValues = readonly string[] | undefined;
+/**
+ * The values of a condition key, or undefined if the request does not have the key. Values with `isOmitted` are
+ * the default of a parameter that the request left out: `Null` finds the key absent, and other operators compare them.
+ */
+export type ConditionValues = (readonly string[] & { readonly isOmitted?: true }) | undefined;
 
 /**
  * Which principal a grant of a KMS key names: the caller itself, the role or user that its session was created

@@ -116,3 +116,6 @@ export const FIRST_ACCOUNT = assertDefined(parseAccountId('000000000000'), 'acco
 /** Returns `logs.eu-west-1` for `logs.eu-west-1.amazonaws.com`, or undefined if the name is not that of a service. */
 export const parseServicePrincipal = (name: string): string | undefined =>
   /^([a-z][a-z0-9.-]*)\.amazonaws\.com$/.exec(name)?.[1];
+
+/** Whether a principal in a policy is the unique id of a user, a role or a role session. */
+export const isUniqueId = (name: string): boolean => /^(?:AIDA|AROA)/.test(name);

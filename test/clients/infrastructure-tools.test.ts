@@ -17,6 +17,7 @@ const TRUST = policyOf({ Effect: 'Allow', Action: 'sts:AssumeRole', Principal: {
 test('a service-linked role is named after its service, and its deletion has a status', async () => {
   for (const [service, CustomSuffix, RoleName] of [
     ['autoscaling', 'blue', 'AWSServiceRoleForAutoScaling_blue'],
+    ['acm', undefined, 'AWSServiceRoleForCertificateManager'],
     ['access-analyzer', undefined, 'AWSServiceRoleForAccessAnalyzer'],
   ]) {
     const input = { AWSServiceName: `${service}.amazonaws.com`, CustomSuffix };
@@ -53,9 +54,16 @@ test('a service-linked role cannot be taken over', async () => {
   await iam('UpdateRole', { RoleName, Description: 'databases' });
 });
 
-test('an ordinary role cannot have the path of a service-linked role', async () => {
-  const role = { RoleName: 'fake', Path: '/aws-service-role/a/', AssumeRolePolicyDocument: TRUST };
-  assert.equal(await refusal('CreateRole', role), 'InvalidInput');
+test('most services refuse a suffix for their role', async () => {
+  const input = { AWSServiceName: 'ses.amazonaws.com', CustomSuffix: 'blue' };
+  assert.equal(await refusal('CreateServiceLinkedRole', input), 'InvalidInput');
+});
+
+test('an ordinary role cannot have a path that AWS reserves', async () => {
+  for (const Path of ['/aws-service-role/a/', '/aws-reserved/sso.amazonaws.com/', '/AWS-Reserved/']) {
+    const role = { RoleName: 'fake', Path, AssumeRolePolicyDocument: TRUST };
+    assert.equal(await refusal('CreateRole', role), 'InvalidInput');
+  }
 });
 
 test('DeleteServiceLinkedRole does not delete an ordinary role', async () => {

@@ -17,13 +17,13 @@ const { answer, nothing } = answering((...given) => call(...given));
 const newKey = async (KeySpec: string, KeyUsage: string): Promise<unknown> =>
   ((await answer('CreateKey', { KeySpec, KeyUsage }, ['KeyMetadata'])).KeyMetadata as Fields).KeyId;
 
-const publicKeyFields = ['CustomerMasterKeySpec', 'KeyId', 'KeySpec', 'KeyUsage', 'PublicKey'];
+const publicKeyFields = ['CustomerMasterKeySpec', 'KeyId', 'KeyOrigin', 'KeySpec', 'KeyUsage', 'PublicKey'];
 
 test('GetPublicKey, Sign and Verify', async () => {
   const KeyId = await newKey('ECC_NIST_P256', 'SIGN_VERIFY');
   await answer('GetPublicKey', { KeyId }, [...publicKeyFields, 'SigningAlgorithms']);
   const input = { KeyId, Message: 'YQ==', SigningAlgorithm: 'ECDSA_SHA_256' };
-  const { Signature } = await answer('Sign', input, ['KeyId', 'Signature', 'SigningAlgorithm']);
+  const { Signature } = await answer('Sign', input, ['KeyId', 'KeyOrigin', 'Signature', 'SigningAlgorithm']);
   const verified = ['KeyId', 'KeyOrigin', 'SignatureValid', 'SigningAlgorithm'];
   assert.equal((await answer('Verify', { ...input, Signature }, verified)).SignatureValid, true);
 });
@@ -57,8 +57,15 @@ test('Encapsulate and Decapsulate', async () => {
 
 test('GenerateDataKeyPair, with and without plaintext', async () => {
   const input = { KeyId: await newKey('SYMMETRIC_DEFAULT', 'ENCRYPT_DECRYPT'), KeyPairSpec: 'ECC_NIST_P256' };
-  const fields = ['KeyId', 'KeyMaterialId', 'KeyPairSpec', 'PrivateKeyCiphertextBlob', 'PublicKey'];
-  await answer('GenerateDataKeyPair', input, [...fields, 'KeyOrigin', 'PrivateKeyPlaintext']);
+  const fields = [
+    'KeyId',
+    'KeyMaterialId',
+    'KeyOrigin',
+    'KeyPairSpec',
+    'PrivateKeyCiphertextBlob',
+    'PublicKey',
+  ];
+  await answer('GenerateDataKeyPair', input, [...fields, 'PrivateKeyPlaintext']);
   await answer('GenerateDataKeyPairWithoutPlaintext', input, fields);
 });
 

@@ -135,10 +135,12 @@ describe('responses', () => {
       'CiphertextBlob',
       'DestinationEncryptionAlgorithm',
       'DestinationKeyMaterialId',
+      'DestinationKeyOrigin',
       'KeyId',
       'SourceEncryptionAlgorithm',
       'SourceKeyId',
       'SourceKeyMaterialId',
+      'SourceKeyOrigin',
     ]);
     assert.equal(moved.KeyId, keyArn(KeyId));
     assert.equal(moved.SourceKeyId, keyArn(KeyId));
@@ -245,12 +247,24 @@ describe('responses', () => {
     const { KeyMetadata } = await answer('CreateKey', kind, ['KeyMetadata']);
     const { KeyId: id } = KeyMetadata as Fields;
     const input = { KeyId: id, Message: base64('a'), MacAlgorithm: 'HMAC_SHA_256' };
-    const { Mac, ...facts } = await answer('GenerateMac', input, ['KeyId', 'Mac', 'MacAlgorithm']);
-    assert.deepEqual(facts, { KeyId: keyArn(String(id)), MacAlgorithm: 'HMAC_SHA_256' });
-    assert.deepEqual(await answer('VerifyMac', { ...input, Mac }, ['KeyId', 'MacAlgorithm', 'MacValid']), {
-      ...facts,
-      MacValid: true,
+    const { Mac, ...facts } = await answer('GenerateMac', input, [
+      'KeyId',
+      'KeyOrigin',
+      'Mac',
+      'MacAlgorithm',
+    ]);
+    assert.deepEqual(facts, {
+      KeyId: keyArn(String(id)),
+      KeyOrigin: 'AWS_KMS',
+      MacAlgorithm: 'HMAC_SHA_256',
     });
+    assert.deepEqual(
+      await answer('VerifyMac', { ...input, Mac }, ['KeyId', 'KeyOrigin', 'MacAlgorithm', 'MacValid']),
+      {
+        ...facts,
+        MacValid: true,
+      },
+    );
   });
 
   test('GetKeyLastUsage', async () => {

@@ -118,7 +118,7 @@ test('the expiry date must match the expiration model and be within a year', asy
   const message = 'A validTo date must be set if the ExpirationModel is KEY_MATERIAL_EXPIRES';
   await refused(base, 'ValidationException', message);
   await refused({ ...base, ...FOREVER, ValidTo: kms.clock.time + 1000 }, 'ValidationException');
-  await refused({ ...base, ValidTo: kms.clock.time }, 'ValidationException');
+  await refused({ ...base, ValidTo: kms.clock.time }, 'ValidationException', 'ValidTo must be in the future');
   await refused({ ...base, ValidTo: kms.clock.time + 365 * DAY_MS + 1 }, 'ValidationException');
   const ValidTo = kms.clock.time + 365 * DAY_MS;
   await kms.call('ImportKeyMaterial', { ...base, ValidTo });

@@ -23,7 +23,11 @@ test('the context of a new ciphertext has at most 8,150 bytes', async () => {
       GenerateDataKeyPair: { KeyId, EncryptionContext, KeyPairSpec: 'ECC_NIST_P256' },
       ReEncrypt: { ...source, DestinationKeyId: KeyId, DestinationEncryptionContext: EncryptionContext },
     }))
-      assert.match((await kms.error(name, input)).message, /at most 8150 bytes/, name);
+      assert.match(
+        (await kms.error(name, input)).message,
+        /^Invalid EncryptionContext.*at most 8150 bytes/,
+        name,
+      );
 });
 
 test('an earlier ciphertext with a larger context can be decrypted and re-encrypted', async () => {
@@ -36,6 +40,16 @@ test('an earlier ciphertext with a larger context can be decrypted and re-encryp
   const { Plaintext } = await kms.call('Decrypt', { CiphertextBlob, EncryptionContext: large });
   assert.deepEqual(Buffer.from(Plaintext), plain);
   await kms.call('ReEncrypt', { CiphertextBlob, SourceEncryptionContext: large, DestinationKeyId: KeyId });
+});
+
+test('a decryption that fails with a malformed or large context names the context', async () => {
+  const { CiphertextBlob } = await kms.call('Encrypt', { KeyId, Plaintext: plain });
+  const error = { code: 'ValidationException', message: /^Invalid EncryptionContext/ };
+  for (const context of [large, { a: '' }]) {
+    await assert.rejects(kms.call('Decrypt', { CiphertextBlob, EncryptionContext: context }), error);
+    const moved = { CiphertextBlob, SourceEncryptionContext: context, DestinationKeyId: KeyId };
+    await assert.rejects(kms.call('ReEncrypt', moved), error);
+  }
 });
 
 test('an imported HMAC key can have up to 128 bytes', async () => {

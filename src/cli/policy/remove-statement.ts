@@ -3,11 +3,12 @@ import type { Command } from 'commander';
 import * as kms from '../../core/shapes/kms.ts';
 import { ApiClient } from '../api-client.ts';
 import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
+import { type WithPrincipals, withoutDeletedPrincipals } from '../deleted-principals.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { printJson, printNotice } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
-interface Statement {
+interface Statement extends WithPrincipals {
   readonly Sid?: string;
   readonly Effect: string;
 }
@@ -38,7 +39,7 @@ export function registerRemoveStatement(policy: Command): void {
         if (found.length > 0) return found;
         throw new Failure(`The policy of ${arn} has no Allow statement ${name}. Nothing was changed.`);
       });
-      await calls.write({ ...document, Statement: remaining(all, removed) });
+      await calls.write({ ...document, Statement: withoutDeletedPrincipals(remaining(all, removed)) });
       printNotice(`Removed from the policy of ${arn}:`);
       printJson(removed);
     },
@@ -49,7 +50,7 @@ export function registerRemoveStatement(policy: Command): void {
 function remaining(all: readonly Statement[], removed: readonly Statement[]): readonly Statement[] {
   const taken = new Set(all.map(({ Sid }) => Sid));
   return all
-    .filter((statement) => !removed.includes(statement))
+    .filter((statement) => !removed.includes(statement) && withoutDeletedPrincipals([statement]).length > 0)
     .map((statement, index) => {
       if (statement.Sid || statement.Effect !== 'Allow' || all[index] === statement) return statement;
       let number = all.indexOf(statement);

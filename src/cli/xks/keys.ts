@@ -1,10 +1,12 @@
 /** `add-key` and `remove-key`. */
+
 import { type Command, Option } from 'commander';
 import { assertDefined } from '../../core/ids.ts';
 import * as kms from '../../core/shapes/kms.ts';
 import * as xks from '../../core/shapes/xks.ts';
 import { XKS_PRINCIPAL } from '../../platform/auth/principal-of.ts';
 import { ApiClient } from '../api-client.ts';
+import { type WithPrincipals, withoutDeletedPrincipals } from '../deleted-principals.ts';
 import { createNamedKey } from '../key/named-key.ts';
 import { requireStore } from '../key-store/store.ts';
 import { print } from '../output.ts';
@@ -98,7 +100,7 @@ async function createKey(api: ApiClient, proxy: xks.XksProxy, name: string, { ke
 async function allowProxy(api: ApiClient, { Name, Arn }: xks.XksProxy, KeyId: string): Promise<void> {
   const name = { KeyId, PolicyName: 'default' };
   const policy = JSON.parse((await api.call(kms, 'GetKeyPolicy', name)).Policy ?? '{}');
-  const statements: { readonly Sid?: string }[] = [policy.Statement].flat();
+  const statements: (WithPrincipals & { readonly Sid?: string })[] = [policy.Statement].flat();
   const statement = {
     Sid: `XKS proxy ${Name}`,
     Effect: 'Allow',
@@ -109,6 +111,9 @@ async function allowProxy(api: ApiClient, { Name, Arn }: xks.XksProxy, KeyId: st
   };
   if (statements.some(({ Sid }) => Sid === statement.Sid)) return;
   showStep('Adding the proxy to the key policy');
-  const Policy = JSON.stringify({ ...policy, Statement: [...statements, statement] });
+  const Policy = JSON.stringify({
+    ...policy,
+    Statement: [...withoutDeletedPrincipals(statements), statement],
+  });
   await api.call(kms, 'PutKeyPolicy', { ...name, Policy });
 }

@@ -515,6 +515,7 @@ export interface GenerateDataKeyPairWithoutPlaintextResponse {
   readonly KeyId?: string | undefined;
   readonly KeyPairSpec?: DataKeyPairSpec | undefined;
   readonly KeyMaterialId?: string | undefined;
+  readonly KeyOrigin?: OriginType | undefined;
 }
 
 export interface GenerateDataKeyWithoutPlaintextRequest {
@@ -545,6 +546,7 @@ export interface GenerateMacResponse {
   readonly Mac?: Uint8Array | undefined;
   readonly MacAlgorithm?: MacAlgorithmSpec | undefined;
   readonly KeyId?: string | undefined;
+  readonly KeyOrigin?: OriginType | undefined;
 }
 
 export interface GenerateRandomRequest {
@@ -645,6 +647,7 @@ export interface GetPublicKeyResponse {
   readonly SigningAlgorithms?: readonly SigningAlgorithmSpec[] | undefined;
   readonly KeyAgreementAlgorithms?: readonly KeyAgreementAlgorithmSpec[] | undefined;
   readonly EncapsulationAlgorithms?: readonly EncapsulationAlgorithmSpec[] | undefined;
+  readonly KeyOrigin?: OriginType | undefined;
 }
 
 export type ImportType = 'NEW_KEY_MATERIAL' | 'EXISTING_KEY_MATERIAL';
@@ -824,6 +827,8 @@ export interface ReEncryptResponse {
   readonly DestinationEncryptionAlgorithm?: EncryptionAlgorithmSpec | undefined;
   readonly SourceKeyMaterialId?: string | undefined;
   readonly DestinationKeyMaterialId?: string | undefined;
+  readonly SourceKeyOrigin?: OriginType | undefined;
+  readonly DestinationKeyOrigin?: OriginType | undefined;
 }
 
 export interface ReplicateKeyRequest {
@@ -885,6 +890,7 @@ export interface SignResponse {
   readonly KeyId?: string | undefined;
   readonly Signature?: Uint8Array | undefined;
   readonly SigningAlgorithm?: SigningAlgorithmSpec | undefined;
+  readonly KeyOrigin?: OriginType | undefined;
 }
 
 export interface TagResourceRequest {
@@ -954,6 +960,7 @@ export interface VerifyMacResponse {
   readonly KeyId?: string | undefined;
   readonly MacValid?: boolean | undefined;
   readonly MacAlgorithm?: MacAlgorithmSpec | undefined;
+  readonly KeyOrigin?: OriginType | undefined;
 }
 
 const keyIdType: Shape = { type: 'string', min: 1, max: 2048, pattern: '^\\p{ASCII}+$' };
@@ -1774,6 +1781,7 @@ const generateDataKeyPairWithoutPlaintextResponse: StructureShape = {
     KeyId: keyIdType,
     KeyPairSpec: dataKeyPairSpec,
     KeyMaterialId: backingKeyIdType,
+    KeyOrigin: originType,
   },
   required: [],
 };
@@ -1816,7 +1824,7 @@ const generateMacRequest: StructureShape = {
 
 const generateMacResponse: StructureShape = {
   type: 'structure',
-  members: { Mac: ciphertextType, MacAlgorithm: macAlgorithmSpec, KeyId: keyIdType },
+  members: { Mac: ciphertextType, MacAlgorithm: macAlgorithmSpec, KeyId: keyIdType, KeyOrigin: originType },
   required: [],
 };
 
@@ -1944,6 +1952,7 @@ const getPublicKeyResponse: StructureShape = {
     SigningAlgorithms: signingAlgorithmSpecList,
     KeyAgreementAlgorithms: keyAgreementAlgorithmSpecList,
     EncapsulationAlgorithms: encapsulationAlgorithmSpecList,
+    KeyOrigin: originType,
   },
   required: [],
 };
@@ -2197,6 +2206,8 @@ const reEncryptResponse: StructureShape = {
     DestinationEncryptionAlgorithm: encryptionAlgorithmSpec,
     SourceKeyMaterialId: backingKeyIdType,
     DestinationKeyMaterialId: backingKeyIdType,
+    SourceKeyOrigin: originType,
+    DestinationKeyOrigin: originType,
   },
   required: [],
 };
@@ -2272,7 +2283,12 @@ const signRequest: StructureShape = {
 
 const signResponse: StructureShape = {
   type: 'structure',
-  members: { KeyId: keyIdType, Signature: ciphertextType, SigningAlgorithm: signingAlgorithmSpec },
+  members: {
+    KeyId: keyIdType,
+    Signature: ciphertextType,
+    SigningAlgorithm: signingAlgorithmSpec,
+    KeyOrigin: originType,
+  },
   required: [],
 };
 
@@ -2359,7 +2375,12 @@ const verifyMacRequest: StructureShape = {
 
 const verifyMacResponse: StructureShape = {
   type: 'structure',
-  members: { KeyId: keyIdType, MacValid: nullableBooleanType, MacAlgorithm: macAlgorithmSpec },
+  members: {
+    KeyId: keyIdType,
+    MacValid: nullableBooleanType,
+    MacAlgorithm: macAlgorithmSpec,
+    KeyOrigin: originType,
+  },
   required: [],
 };
 

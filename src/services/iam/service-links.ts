@@ -4,41 +4,23 @@ import { type AccountId, parseServicePrincipal } from '../../core/ids.ts';
 import type { CreateServiceLinkedRoleRequest, UpdateRoleRequest } from '../../core/shapes/iam.ts';
 import type { Directory } from '../../platform/auth/directory/directory.ts';
 import { invalidInput } from '../../platform/auth/directory/errors.ts';
+import { irregularNames } from './linked-role-names.ts';
 
-export const LINKED_PATH = '/aws-service-role/';
+const LINKED_PATH = '/aws-service-role/';
+/** AWS keeps the roles of IAM Identity Center here. */
+const RESERVED_PATH = '/aws-reserved/';
 const MAX_ROLE_NAME = 64;
 
-/** The common services whose role is not named after the capitalised words of their principal. */
-const irregularNames: ReadonlyMap<string, string> = new Map([
-  ['autoscaling', 'AutoScaling'],
-  ['cloudhsm', 'CloudHSM'],
-  ['cloudtrail', 'CloudTrail'],
-  ['cks.kms', 'KeyManagementServiceCustomKeyStores'],
-  ['dynamodb.application-autoscaling', 'ApplicationAutoScaling_DynamoDBTable'],
-  ['ec2fleet', 'EC2Fleet'],
-  ['ecs', 'ECS'],
-  ['ecs.application-autoscaling', 'ApplicationAutoScaling_ECSService'],
-  ['eks', 'AmazonEKS'],
-  ['eks-fargate', 'AmazonEKSForFargate'],
-  ['eks-nodegroup', 'AmazonEKSNodegroup'],
-  ['elasticache', 'ElastiCache'],
-  ['elasticbeanstalk', 'ElasticBeanstalk'],
-  ['elasticfilesystem', 'AmazonElasticFileSystem'],
-  ['elasticloadbalancing', 'ElasticLoadBalancing'],
-  ['es', 'AmazonElasticsearchService'],
-  ['guardduty', 'AmazonGuardDuty'],
-  ['inspector2', 'AmazonInspector2'],
-  ['macie', 'AmazonMacie'],
-  ['mrk.kms', 'KeyManagementServiceMultiRegionKeys'],
-  ['opensearchservice', 'AmazonOpenSearchService'],
-  ['ops.apigateway', 'APIGateway'],
-  ['rds', 'RDS'],
-  ['securityhub', 'SecurityHub'],
-  ['spot', 'EC2Spot'],
-  ['spotfleet', 'EC2SpotFleet'],
-  ['ssm', 'AmazonSSM'],
-  ['trustedadvisor', 'TrustedAdvisor'],
-]);
+/** Of the 71 services in the recordings of AWS, only these accept a suffix. */
+const SUFFIXED_SERVICES = ['autoscaling', 'connect', 'lexv2'];
+
+/** Throws InvalidInput for a path in which only AWS creates roles. Policies trust such roles by their path. */
+export function refuseReservedPath(path: string): void {
+  if (path.toLowerCase().startsWith(LINKED_PATH))
+    throw invalidInput(`The path prefix ${LINKED_PATH} is reserved. Use CreateServiceLinkedRole.`);
+  if (path.toLowerCase().startsWith(RESERVED_PATH))
+    throw invalidInput(`The path prefix ${RESERVED_PATH} is reserved. Choose another path.`);
+}
 
 const capitalise = (word: string): string => word.charAt(0).toUpperCase() + word.slice(1);
 
@@ -47,6 +29,8 @@ export function linkedRoleName({ AWSServiceName, CustomSuffix }: CreateServiceLi
   const service = parseServicePrincipal(AWSServiceName);
   if (service === undefined)
     throw invalidInput(`${AWSServiceName} is not a service principal, such as autoscaling.amazonaws.com.`);
+  if (CustomSuffix !== undefined && !SUFFIXED_SERVICES.includes(service))
+    throw invalidInput(`Custom suffix is not allowed for ${AWSServiceName}`);
   const words = irregularNames.get(service) ?? service.split(/[.-]/).map(capitalise).join('');
   const name = `AWSServiceRoleFor${words}${CustomSuffix === undefined ? '' : `_${CustomSuffix}`}`;
   if (name.length > MAX_ROLE_NAME)

@@ -2,7 +2,7 @@
  * Resource policies store users, roles and role sessions by unique id. An ARN is converted to the id when the policy is
  * saved, and is displayed as an ARN again as long as the user or role exists (IAM user guide, "Principal").
  */
-import { parseAccountId, rootArn } from '../../../core/ids.ts';
+import { isUniqueId, parseAccountId, rootArn } from '../../../core/ids.ts';
 import { normalisePolicy } from '../policy/normalise.ts';
 import type { Directory } from './directory.ts';
 import { entityArn, type Role } from './entity.ts';
@@ -13,16 +13,19 @@ type Replace = (name: string) => Promise<string>;
 /** Covers every ARN form that the policy engine accepts for a user or role, so that none is stored by name. */
 const ENTITY_ARN = /^arn:[^:]*:(?:iam|sts)::([0-9]{12}):(user|role|assumed-role)\/(.+)$/;
 
+const invalidPrincipal = (name: string) => malformedPolicy(`Invalid principal in policy: "AWS":"${name}"`);
+
 const sessionArn = ({ account, name }: Role, session: string): string =>
   `arn:aws:sts::${account}:assumed-role/${name}/${session}`;
 
 /**
  * Replaces user and role ARNs with unique ids, in a new policy whose syntax is valid. Throws MalformedPolicyDocument if
- * one of them does not exist, or a list of principals is empty.
+ * an ARN or id names one that does not exist, or a list of principals is empty.
  */
 export async function toPrincipalIds(directory: Directory, document: string): Promise<string> {
   refuseEmptyPrincipals(document);
   return replacePrincipals(document, async (name) => {
+    if (isUniqueId(name) && (await principalArn(directory, name)) === name) throw invalidPrincipal(name);
     const [, owner = '', kind, path = ''] = ENTITY_ARN.exec(name) ?? [];
     const account = parseAccountId(owner);
     if (account === undefined) return name;
@@ -35,7 +38,7 @@ export async function toPrincipalIds(directory: Directory, document: string): Pr
       const found = await directory.find(account, entityKind, last);
       if (found !== undefined && entityArn(entityKind, found.value) === name) return found.value.id;
     }
-    throw malformedPolicy(`Invalid principal in policy: "AWS":"${name}"`);
+    throw invalidPrincipal(name);
   });
 }
 

@@ -172,7 +172,10 @@ export function compileCondition(
   if (operator.isNull) {
     const absent = values.some((value) => value.toLowerCase() === 'true');
     const present = values.some((value) => value.toLowerCase() === 'false');
-    return (evaluation) => ((valuesOfKey(key, evaluation)?.length ?? 0) === 0 ? absent : present);
+    return (evaluation) => {
+      const found = valuesOfKey(key, evaluation);
+      return found === undefined || found.length === 0 || found.isOmitted ? absent : present;
+    };
   }
   const comparisons = values.map((value) => operator.compile(value, variables));
   const { negated, quantifier, ifExists } = operator;

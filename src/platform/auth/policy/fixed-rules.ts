@@ -64,6 +64,12 @@ const rules: readonly FixedRule[] = [
     isAllowed: false,
     reason: 'Service-linked roles have their own operations, and their policies cannot be changed.',
   },
+  {
+    action: /^iam:(?:create|delete|put|attach|detach|update|updateassume|tag|untag)role/,
+    resource: /:role\/aws-reserved\//,
+    isAllowed: false,
+    reason: 'Only AWS creates and changes the roles under /aws-reserved/.',
+  },
 ];
 
 /** Returns the rule that decides the request, if any. `callerArn` is empty for a caller without an ARN. */

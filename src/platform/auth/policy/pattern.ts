@@ -2,6 +2,7 @@
  * Matches request values against policy strings, which may contain wildcards and policy variables. Source: IAM user
  * guide, "Variables and tags" and "Resource".
  */
+import type { ConditionValues } from '../../../core/call.ts';
 import type { StepBudget } from '../../../core/step-budget.ts';
 
 /** The values of a request's condition keys, by the key's name in lower case. An absent key has none. */
@@ -21,7 +22,7 @@ export const VALUE_STEPS = 30;
 const MATCH_STEPS = 8;
 
 /** Returns the values of a condition key, and charges for computing them. */
-export function valuesOfKey(key: string, { context, budget }: Evaluation): readonly string[] | undefined {
+export function valuesOfKey(key: string, { context, budget }: Evaluation): ConditionValues {
   const values = context.get(key);
   budget.spend(LOOKUP_STEPS + VALUE_STEPS * (values?.length ?? 0));
   return values;

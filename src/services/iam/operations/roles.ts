@@ -1,15 +1,15 @@
 /** IAM API reference: roles and their trust policies. */
 
 import type { Directory } from '../../../platform/auth/directory/directory.ts';
-import { deleteConflict, invalidInput, malformedPolicy } from '../../../platform/auth/directory/errors.ts';
+import { deleteConflict, malformedPolicy } from '../../../platform/auth/directory/errors.ts';
 import { toPrincipalIds } from '../../../platform/auth/directory/principal-ids.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
-import { showRole, showUsedRole } from '../entity-responses.ts';
+import { encodeDocument, showRole, showUsedRole } from '../entity-responses.ts';
 import { operation } from '../operation.ts';
 import { pageOf } from '../paging.ts';
 import { namedEntity, newEntity, wholeAccount } from '../resolvers.ts';
 import { boundaryFrom, releasePolicy, requireTrustPolicy, requireValidTags } from '../rules.ts';
-import { LINKED_PATH } from '../service-links.ts';
+import { refuseReservedPath } from '../service-links.ts';
 import { requireLimitedTrust } from '../shared-issuers.ts';
 
 /** Seconds. */
@@ -32,8 +32,7 @@ export const createRole = operation('CreateRole', {
   readOnly: false,
   async run(input, call, _found, { directory }) {
     const { account, time: created } = call;
-    if (input.Path?.toLowerCase().startsWith(LINKED_PATH))
-      throw invalidInput(`The path prefix ${LINKED_PATH} is reserved. Use CreateServiceLinkedRole.`);
+    refuseReservedPath(input.Path ?? '/');
     const { boundary, counted } = await boundaryFrom(directory, account, input.PermissionsBoundary);
     const { value, change } = await directory.create('role', {
       account,
@@ -50,9 +49,10 @@ export const createRole = operation('CreateRole', {
       boundary,
     });
     await call.commit(joinChanges(change, counted));
-    // AWS omits the default duration here, but includes it in GetRole.
-    const { MaxSessionDuration, ...shown } = await showRole(directory, value);
-    return { Role: { ...shown, ...(input.MaxSessionDuration !== undefined && { MaxSessionDuration }) } };
+    // Unlike GetRole, this answer has the trust policy as it was sent, and omits the default duration.
+    const AssumeRolePolicyDocument = encodeDocument(input.AssumeRolePolicyDocument);
+    const shown = await showRole(directory, value);
+    return { Role: { ...shown, AssumeRolePolicyDocument, MaxSessionDuration: input.MaxSessionDuration } };
   },
 });
 

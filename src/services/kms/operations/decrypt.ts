@@ -28,7 +28,7 @@ export const decrypt = custom('Decrypt', {
     const check = input.DryRun === true;
     const recipient = await verifyRecipient(input.Recipient, call, kms);
     const request = { ...decryptionRequest({ algorithm, context }, source.ciphertext, check), ...recipient };
-    const { reply, use } = await hideDecryptionCause(kms.backend.use(material, request, call));
+    const { reply, use } = await hideDecryptionCause(kms.backend.use(material, request, call), context);
     if (check) return throwDryRunSucceeded();
     call.record.uses.push(use);
     return {

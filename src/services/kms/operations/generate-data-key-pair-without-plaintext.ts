@@ -22,6 +22,7 @@ export const generateDataKeyPairWithoutPlaintext = onKey('GenerateDataKeyPairWit
       KeyId: use.keyArn,
       KeyPairSpec: input.KeyPairSpec,
       ...materialIdMember(key, use.materialId, 'KeyMaterialId'),
+      KeyOrigin: key.origin,
     };
   },
 });

@@ -14,6 +14,6 @@ export const generateMac = onKey('GenerateMac', {
   async run({ Message: message, MacAlgorithm, DryRun }, call, { value: key }, kms) {
     if (DryRun === true) return throwDryRunSucceeded();
     const { reply, use } = await useCurrentMaterial(key, { use: 'generateMac', message }, call, kms);
-    return { KeyId: use.keyArn, Mac: reply.mac, MacAlgorithm };
+    return { KeyId: use.keyArn, Mac: reply.mac, MacAlgorithm, KeyOrigin: key.origin };
   },
 });

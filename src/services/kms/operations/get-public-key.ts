@@ -17,6 +17,7 @@ export const getPublicKey = onKey('GetPublicKey', {
       KeyId: arnOf(key),
       PublicKey: await kms.generator.publicKey(await kms.materials.current(key)),
       ...keySpecMembers(key),
+      KeyOrigin: key.origin,
     };
   },
 });

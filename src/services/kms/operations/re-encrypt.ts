@@ -81,6 +81,7 @@ export const reEncrypt = custom<'ReEncrypt', Both>('ReEncrypt', {
     if (input.DryRun === true) {
       await hideDecryptionCause(
         kms.backend.use(from, decryptionRequest(wanted, source.ciphertext, true), call),
+        wanted.context,
       );
       return throwDryRunSucceeded();
     }
@@ -88,6 +89,7 @@ export const reEncrypt = custom<'ReEncrypt', Both>('ReEncrypt', {
     const opened = decryptionRequest(wanted, source.ciphertext, false);
     const { ciphertext, uses } = await hideDecryptionCause(
       explainSizeLimit(kms.backend.reEncrypt(from, opened, to, how, call), target, algorithm),
+      wanted.context,
     );
     call.record.uses.push(...uses);
     return {
@@ -98,6 +100,8 @@ export const reEncrypt = custom<'ReEncrypt', Both>('ReEncrypt', {
       DestinationEncryptionAlgorithm: algorithm,
       ...materialIdMember(sourceKey, from.materialId, 'SourceKeyMaterialId'),
       ...materialIdMember(target, to.materialId, 'DestinationKeyMaterialId'),
+      SourceKeyOrigin: sourceKey.origin,
+      DestinationKeyOrigin: target.origin,
     };
   },
 });

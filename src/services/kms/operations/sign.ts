@@ -16,6 +16,11 @@ export const sign = onKey('Sign', {
     const message = signingInput(key, input);
     if (input.DryRun === true) return throwDryRunSucceeded();
     const { reply, use } = await useCurrentMaterial(key, { use: 'sign', ...message }, call, kms);
-    return { KeyId: use.keyArn, Signature: reply.signature, SigningAlgorithm: input.SigningAlgorithm };
+    return {
+      KeyId: use.keyArn,
+      Signature: reply.signature,
+      SigningAlgorithm: input.SigningAlgorithm,
+      KeyOrigin: key.origin,
+    };
   },
 });

@@ -16,6 +16,6 @@ export const verifyMac = onKey('VerifyMac', {
     const { reply, use } = await useCurrentMaterial(key, { use: 'verifyMac', message, mac }, call, kms);
     if (!reply.valid) throw invalidMac();
     if (DryRun === true) return throwDryRunSucceeded();
-    return { KeyId: use.keyArn, MacValid: true, MacAlgorithm };
+    return { KeyId: use.keyArn, MacValid: true, MacAlgorithm, KeyOrigin: key.origin };
   },
 });

@@ -65,6 +65,7 @@ const DISABLES_KEY = /^(?:DisableKey|ScheduleKeyDeletion)$/;
 
 const one = (value: Json | undefined): ConditionValues =>
   value === undefined || value === null ? undefined : [value].flat().map(String);
+const omitted = (value: string): ConditionValues => Object.assign([value], { isOmitted: true } as const);
 
 type KeyTraits = Pick<KeyFacts, 'multiRegion' | 'region' | 'regions'> & {
   readonly origin: string;
@@ -96,15 +97,15 @@ export const fixedKeyValues =
 
 /**
  * Conditions test these values if the request omits the member (KMS developer guide, "Conditions for API operation
- * requests").
+ * requests"). The guide's examples show that `Null` still detects two of these omissions.
  */
-const defaults: ReadonlyMap<string, Json> = new Map<string, Json>([
-  ['kms:bypasspolicylockoutsafetycheck', false],
-  ['kms:encryptionalgorithm', 'SYMMETRIC_DEFAULT'],
-  ['kms:expirationmodel', 'KEY_MATERIAL_EXPIRES'],
-  ['kms:messagetype', 'RAW'],
-  ['kms:rotationperiodindays', DEFAULT_ROTATION_DAYS],
-  ['kms:schedulekeydeletionpendingwindowindays', WINDOW_DAYS.max],
+const defaults: ReadonlyMap<string, ConditionValues> = new Map([
+  ['kms:bypasspolicylockoutsafetycheck', omitted('false')],
+  ['kms:encryptionalgorithm', one('SYMMETRIC_DEFAULT')],
+  ['kms:expirationmodel', omitted('KEY_MATERIAL_EXPIRES')],
+  ['kms:messagetype', one('RAW')],
+  ['kms:rotationperiodindays', one(DEFAULT_ROTATION_DAYS)],
+  ['kms:schedulekeydeletionpendingwindowindays', one(WINDOW_DAYS.max)],
 ]);
 
 export interface ConditionSource {
@@ -138,7 +139,7 @@ export function conditionValues(
     // Policies give this time in seconds, whereas decoded inputs have milliseconds.
     if (member === 'ValidTo' && typeof input.ValidTo === 'number')
       return one(Math.floor(input.ValidTo / 1000));
-    if (member !== undefined) return one(input[member] ?? defaults.get(asked));
+    if (member !== undefined) return one(input[member]) ?? defaults.get(asked);
     if (asked.startsWith('kms:encryptioncontext')) {
       context ??= encryptionContext(input, members, constraints);
       if (asked === 'kms:encryptioncontextkeys') return tagKeys(context);
@@ -149,7 +150,7 @@ export function conditionValues(
     if (asked === 'kms:grantconstrainttype') return constraintTypes(constraints);
     if (asked === 'kms:grantconstraintsourcearn') return one(constraints.SourceArn);
     if (asked === 'kms:encryptionalgorithm' && MAKES_DATA_KEY.test(call.operation))
-      return one(defaults.get(asked));
+      return defaults.get(asked);
     if (asked === 'kms:requestalias') return one(alias);
     if (asked === 'kms:reencryptonsamekey') return one(staysUnderKey);
     if (asked.startsWith('aws:'))

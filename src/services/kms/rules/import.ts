@@ -54,8 +54,8 @@ export function requireValidTo(
   // As recorded from AWS.
   if (validTo === undefined)
     throw validationError('A validTo date must be set if the ExpirationModel is KEY_MATERIAL_EXPIRES');
-  if (validTo <= time || validTo > time + MAX_VALIDITY_MS)
-    throw validationError('The validTo date must be in the future, and at most 365 days from now');
+  if (validTo <= time) throw validationError('ValidTo must be in the future');
+  if (validTo > time + MAX_VALIDITY_MS) throw validationError('ValidTo must be at most 365 days from now');
   return validTo;
 }
 

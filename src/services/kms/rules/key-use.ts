@@ -23,18 +23,18 @@ export async function useCurrentMaterial<N extends UseName>(
  * values in a request, so every new ciphertext can be decrypted and re-encrypted.
  */
 const MAX_CONTEXT_BYTES = 8150;
+const INVALID_CONTEXT = 'Invalid EncryptionContext';
 
 /**
  * Encodes the context of a new ciphertext, and refuses empty values and large contexts as AWS does. Decryption still
  * accepts them, because existing ciphertexts may have them.
  */
 export function encodeNewContext(context: EncryptionContext | undefined): Buffer {
-  const values = context === undefined ? [] : Object.values(context);
-  if (values.includes('')) throw validationError('Invalid EncryptionContext');
   const encoded = canonicalContext(context);
+  if (context !== undefined && Object.values(context).includes('')) throw validationError(INVALID_CONTEXT);
   if (textSize(encoded) > MAX_CONTEXT_BYTES)
     throw validationError(
-      `The keys and values of an EncryptionContext can have at most ${MAX_CONTEXT_BYTES} bytes.`,
+      `${INVALID_CONTEXT}. Its keys and values can have at most ${MAX_CONTEXT_BYTES} bytes.`,
     );
   return encoded;
 }
@@ -44,12 +44,16 @@ export function throwDryRunSucceeded(): never {
   throw dryRunSucceeded();
 }
 
-/** Converts the engine's decryption failure to InvalidCiphertextException, which does not reveal the cause. */
-export async function hideDecryptionCause<T>(work: Promise<T>): Promise<T> {
+/**
+ * Converts the engine's decryption failure to InvalidCiphertextException, which does not reveal the cause. If the
+ * request's `context` is one that AWS refuses, the error says that instead, which depends on the request alone.
+ */
+export async function hideDecryptionCause<T>(work: Promise<T>, context?: EncryptionContext): Promise<T> {
   try {
     return await work;
   } catch (error) {
-    if (error instanceof EngineError && error.code === 'invalid-ciphertext') throw invalidCiphertext();
-    throw error;
+    if (!(error instanceof EngineError) || error.code !== 'invalid-ciphertext') throw error;
+    encodeNewContext(context);
+    throw invalidCiphertext();
   }
 }
