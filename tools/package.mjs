@@ -26,7 +26,7 @@ import { billOfMaterials, licenceNotices } from './dependencies.mjs';
 import { ensureInstalled } from './install.mjs';
 import { Failure, inRoot, main, pinnedNode, run } from './project.mjs';
 
-const { name, version, description, license, type, bin, files } = JSON.parse(
+const { name, version, description, license, type, bin, exports, files } = JSON.parse(
   readFileSync(inRoot('package.json'), 'utf8'),
 );
 const release = `${name}-${version}`;
@@ -50,6 +50,7 @@ async function pack(folder, requirements, target, level) {
     license,
     type,
     bin,
+    exports,
     ...requirements,
   });
   // If root unpacks the archive, the files keep their owner and mode. The builder's must not leak into it.

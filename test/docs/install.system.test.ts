@@ -20,6 +20,7 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { after, before, type TestContext, test } from 'node:test';
 import { root } from '../clients/environment.ts';
+import { read } from '../house/source.ts';
 import { HsmUser } from '../support/cloudhsm.ts';
 import { shellBlocks } from '../support/documents.ts';
 import { requirePrograms } from '../support/programs.ts';
@@ -128,6 +129,28 @@ for (const [install = '', serve = ''] of installs.map((block) => block.split('\n
     assert.equal(server.exitCode, 0);
   });
 }
+
+test('a project imports start() with its types, as from-localstack.md shows', (t) => {
+  const { home, options } = createHome(t);
+  execFileSync('sh', ['-c', 'npm install --save-dev ./*-without-node.tgz'], options(newNode));
+  const [, example = ''] = /```js\n([^`]+)```/.exec(read('docs/try/from-localstack.md')) ?? [];
+  for (const name of ['example.mjs', 'example.mts']) writeFileSync(join(home, name), example);
+  // The server would refuse to start with either of these settings.
+  writeFileSync(join(home, 'lockholm.yaml'), 'unknown: true');
+  const project = { ...options(newNode), env: { ...options(newNode).env, LOCKHOLM_REGIONS: '?' } };
+  const printed = execFileSync('node', ['example.mjs'], project);
+  assert.match(String(printed), /^http:\/\/127\.0\.0\.1:\d+ us-east-1 test\n$/);
+  const tsc = [
+    join(root, 'node_modules', '.bin', 'tsc'),
+    '--noEmit',
+    '--strict',
+    '--module',
+    'nodenext',
+    'example.mts',
+  ];
+  const checked = spawnSync(process.execPath, tsc, { cwd: home, encoding: 'utf8' });
+  assert.equal(checked.status, 0, checked.stdout + checked.stderr);
+});
 
 test('a start with a damaged installation ends with one sentence', (t) => {
   const { home, options } = createHome(t);

@@ -26,7 +26,7 @@ const run = (program: string, args: readonly string[]) =>
     );
   });
 
-test('the fixture for vitest gives tests a server', async () => {
+test('start() gives the tests of vitest a server', async () => {
   const { code, output } = await run('vitest', ['run', '--root', 'vitest', '--no-color']);
   assert.equal(code, 0, output);
   assert.match(output, /Tests +2 passed/);

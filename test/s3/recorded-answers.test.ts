@@ -179,3 +179,7 @@ test('a wrong signature is answered with the string to sign, without secrets', a
   assert.match(old.text, /<StringToSign>GET.*99999999999.*\/bucket\/key</s);
   assert.doesNotMatch(old.text, /secret/);
 });
+
+test("without --dev, LocalStack's health check is a request for a bucket", async () => {
+  assert.equal((await use('GET', '/_localstack/health')).code, 'NoSuchBucket');
+});

@@ -1,4 +1,4 @@
-/** The extra endpoint of a `--dev` server: `POST /_lockholm/reset`. */
+/** The extra endpoints of a `--dev` server: `POST /_lockholm/reset` and `GET /_localstack/health`. */
 import type { Caller, Service } from '../../core/call.ts';
 import { ServiceError } from '../../core/errors.ts';
 import type { HttpHead } from '../../core/http-head.ts';
@@ -54,6 +54,22 @@ export class DevProtocol implements Protocol {
   errorReply(error: ServiceError): Reply {
     return reply(statusOf(error), { code: error.code, message: error.wireMessage });
   }
+}
+
+/**
+ * Answers LocalStack's health check, on which existing Compose files wait. Returns undefined for other paths. `unready`
+ * returns a reason if the server is not ready.
+ */
+export function answerLocalStackHealth(
+  head: HttpHead,
+  services: readonly string[],
+  unready: () => string | undefined,
+): Promise<Reply> | undefined {
+  if (head.path !== '/_localstack/health') return undefined;
+  const [status, state] = unready() === undefined ? [200, 'running'] : [503, 'starting'];
+  return Promise.resolve(
+    reply(status, { services: Object.fromEntries(services.map((name) => [name, state])) }),
+  );
 }
 
 const reply = (status: number, body: object): Reply => ({

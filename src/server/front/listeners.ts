@@ -12,6 +12,7 @@ import { placeOperatorSocket } from '../../operator/socket.ts';
 import { authorityPath } from '../../operator/tls/authority-files.ts';
 import { storeAuthority } from '../../operator/tls/stored-authority.ts';
 import { openTls } from '../../operator/tls/tls.ts';
+import { answerLocalStackHealth } from '../../platform/api/dev-protocol.ts';
 import { HttpListener } from '../../platform/api/http/listener.ts';
 import { OperatorJson, operatorCaller } from '../../platform/api/operator-json.ts';
 import { RefusedRowError } from '../../platform/audit/fresh-rows/fresh-rows.ts';
@@ -73,11 +74,14 @@ export async function startListening(front: ServingFront) {
   ];
   const protocols = host.protocols(signatures, settings.jsonValues);
   const network = { ...common, protocols, limits, tls: tls?.certificate };
+  const services = host.running.map(({ definition }) => definition.name);
   let webConsole: RunningConsole | undefined;
   const api = new HttpListener({
     ...network,
     protocols: [...protocols, ...(dev || [])],
-    page: (head) => webConsole && pointToConsole(head, webConsole.url, settings.s3Domain),
+    page: (head) =>
+      (dev ? answerLocalStackHealth(head, services, unready) : undefined) ??
+      (webConsole && pointToConsole(head, webConsole.url, settings.s3Domain)),
   });
   const local = new HttpListener({
     ...common,

@@ -1,0 +1,21 @@
+/** `start()`, which the package exports for test suites. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { CreateKeyCommand, KMSClient, ListKeysCommand } from '@aws-sdk/client-kms';
+import { start } from 'lockholm';
+
+test('servers have their own ports and data, and can be reset and stopped', async (t) => {
+  const [first, second] = await Promise.all([start(), start()]);
+  t.after(() => Promise.all([first.stop(), second.stop()]));
+  const [one, other] = [new KMSClient(first), new KMSClient(second)];
+  const countKeys = async (kms: KMSClient) => (await kms.send(new ListKeysCommand())).Keys?.length;
+  await one.send(new CreateKeyCommand());
+  assert.deepEqual([await countKeys(one), await countKeys(other)], [1, 0]);
+  await first.reset();
+  assert.equal(await countKeys(one), 0);
+  await first.stop();
+  await assert.rejects(first.reset());
+});
+
+test('a failed start rejects with the reason', () =>
+  assert.rejects(start({ init: 'missing.yaml' }), /did not start.*missing\.yaml/s));
