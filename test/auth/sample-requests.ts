@@ -219,6 +219,8 @@ export async function kmsSamples(
       Message: Buffer.from(SECRET),
       KeyStorePassword: SECRET,
       ValidTo: 4_000_000_000,
+      ExpirationModel: 'KEY_MATERIAL_EXPIRES',
+      BypassPolicyLockoutSafetyCheck: false,
       DryRun: true,
     },
     variants: {

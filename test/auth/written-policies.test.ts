@@ -74,7 +74,7 @@ test('Null finds a parameter of KMS absent if it was left out, and other operato
         BypassPolicyLockoutSafetyCheck: true,
       });
       const { KeyId } = JSON.parse(created).KeyMetadata;
-      return (await call(`kms:${name}`, { KeyId, ...input, ...more })).code === 'AccessDeniedException';
+      return (await call(`kms:${name}`, { KeyId, ...input, ...more })).text.includes('AccessDeniedException');
     };
     assert.equal(await isDenied('Null', true), true, member);
     assert.equal(await isDenied('Null', false), false, member);
