@@ -33,6 +33,11 @@ export const testedTools: readonly TestedTool[] = [
     test: 'test/clients/javascript.test.ts',
   },
   {
+    name: 'aws-encryption-provider',
+    version: 'commit 6d4f71e, kube-apiserver 1.34.3',
+    ran: '[Secrets](../use/kubernetes-secrets.md) through a rotation and a kill of the server',
+  },
+  {
     name: 'aws4fetch',
     version: '1.0.20',
     ran: 'KMS, IAM, STS and S3, with `service` set',
