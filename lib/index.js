@@ -12,11 +12,16 @@ const LOG_TAIL = 4000;
 export async function start({ init, args = [] } = {}) {
   const flags = [...SERVE, ...(init === undefined ? [] : ['--init', pathOf(init)]), ...args];
   // The variables and the lockholm.yaml of a project may name real storage, which a test server must not touch.
-  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('LOCKHOLM_')));
-  const server = spawn(resolve(folder, '../bin/lockholm'), flags, { cwd: folder, env, stdio: ['ignore', 'pipe', 'pipe'] });
-  const kill = () => server.kill();
-  process.once('exit', kill);
-  const closed = new Promise((done) => server.once('close', done)).then(() => void process.off('exit', kill));
+  const env = Object.fromEntries(
+    Object.entries(process.env).filter(([name]) => !name.startsWith('LOCKHOLM_')),
+  );
+  // The server stops when the IPC channel closes, even if this process is killed.
+  const server = spawn(resolve(folder, '../bin/lockholm'), flags, {
+    cwd: folder,
+    env,
+    stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
+  });
+  const ended = new Promise((done) => server.once('exit', () => done()));
   const endpoint = await endpointOf(server);
   return {
     endpoint,
@@ -28,8 +33,8 @@ export async function start({ init, args = [] } = {}) {
       if (!response.ok) throw new Error(`Lockholm was not reset: ${text}`);
     },
     stop() {
-      kill();
-      return closed;
+      server.kill();
+      return ended;
     },
   };
 }
