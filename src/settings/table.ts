@@ -1,6 +1,6 @@
 /**
- * Every setting of the server, as rows of one table. The flags of `lockholm serve`, the environment variables, the
- * keys of the YAML file and the table in docs/operate/operating.md come from it.
+ * Every setting of the server, as rows of one table. The flags of `lockholm serve`, the environment variables and the
+ * keys of the YAML file come from it. A test compares it with the table in docs/operate/operating.md.
  */
 
 import { levels } from '../core/log.ts';

@@ -1,4 +1,4 @@
-/** The type of the parsed settings. The table in settings.ts defines their names, sources and defaults. */
+/** The type of the parsed settings. table.ts defines their names, sources and defaults. */
 
 import type { Level } from '../core/log.ts';
 import type { Witness } from '../platform/audit/log-tree.ts';

@@ -32,7 +32,7 @@ export function withProcessTable(page: string): string {
   const [begin, end] = [page.indexOf(BEGIN), page.indexOf(END)];
   if (begin === -1 || end < begin) throw new Error(`ARCHITECTURE.md lacks the lines ${BEGIN} and ${END}`);
   const table = [
-    '| process | secrets that it sees | has the code that opens | lines in `src/`, at most | packages |',
+    '| process | secrets that it sees | loads the code that decrypts or opens | lines in `src/`, at most | packages |',
     '|---|---|---|---|---|',
     ...processes.map(rowOf),
   ];

@@ -126,7 +126,7 @@ export interface AllowedProxy {
   readonly timeoutMs: number | undefined;
 }
 
-/** The settings that services read. settings/settings.ts defines them. */
+/** The settings that services read. settings/table.ts defines them. */
 export interface ServiceSettings {
   /** Absolute, or `:memory:`. */
   readonly data: string;

@@ -38,7 +38,12 @@ type MayBeUndefined<Input> = {
 export type ExactInput<Name extends OperatorName, Given> = Given &
   NoInfer<OperatorInput<Name> & WithoutUnknown<Given, OperatorInput<Name>>>;
 
-/** Gives each member that `Wanted` lacks the type `never`, at any depth. */
+/** No value has this type. Its name and its argument appear in the compiler's error. */
+interface UnknownInputMember<Name> {
+  readonly unknownInputMember: Name;
+}
+
+/** Refuses each member that `Wanted` lacks, at any depth. */
 type WithoutUnknown<Given, Wanted> = Given extends string
   ? Given
   : Given extends readonly (infer Item)[]
@@ -46,5 +51,5 @@ type WithoutUnknown<Given, Wanted> = Given extends string
     : {
         [Member in keyof Given]: Member extends keyof Wanted
           ? WithoutUnknown<Given[Member], NonNullable<Wanted[Member]>>
-          : never;
+          : UnknownInputMember<Member>;
       };
