@@ -27,7 +27,8 @@ interface StatusSources {
 
 /** The server reads the receipts whenever this number changes. */
 const toRecord = ({ hsm: { vault }, receipts }: Hsm): number =>
-  vault.countEver('export') +
+  vault.count('export') +
+  vault.removed('export').length +
   receipts.removable().size +
   [...vault.entries('key')].filter(([, key]) => wasOutside(key)).length;
 

@@ -182,3 +182,24 @@ test('exports are complete if the host ends while the last HSM is removed', asyn
     assert.equal((await stored()).unheard, undefined, `after ${last}`);
   }
 });
+
+test('a removed receipt of which the server has no record makes the exports unknown', async (t) => {
+  alice.close();
+  await begin();
+  const [key, aes] = [await make('data'), await make('wrap')];
+  const cluster = await stored();
+  let hash = await wrap(key.handle, aes.handle, 'AES_KW');
+  await waitFor('the record', () => recordExports(cluster, hsm.parts).catch(() => undefined));
+  const { host } = hsm.parts;
+  const call = host.call.bind(host) as (name: string, request: object) => Promise<unknown>;
+  t.mock.method(host, 'call', async (name: string, request: { after?: string }) =>
+    name === 'exports' && request.after === ''
+      ? { exports: [{ id: `${key.handle}/${hash}`, receipt: new Uint8Array() }] }
+      : call(name, request),
+  );
+  await recordExports(cluster, hsm.parts);
+  assert.equal((await stored()).unheard, undefined);
+  hash = 'f'.repeat(64);
+  await waitFor('the record', () => recordExports(cluster, hsm.parts).catch(() => undefined));
+  assert.equal((await stored()).unheard, true);
+});

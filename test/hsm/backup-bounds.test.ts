@@ -15,6 +15,7 @@ import { keyOperations } from '../../src/hsm/operations/keys.ts';
 import { objectOperations } from '../../src/hsm/operations/objects.ts';
 import { templateOf } from '../../src/hsm/protocol/attributes.ts';
 import {
+  MAX_EXPORTS,
   MAX_EXPORTS_OF_KEY,
   MAX_EXPORTS_OF_USER,
   MAX_ROUTINE_EXPORTS_OF_USER,
@@ -123,7 +124,7 @@ test('a user who has used up its receipts stops no other, and frees them once th
   await wrap(ALICE);
   assert.notEqual(local.machine.describe().exports, reported);
 
-  const stored = () => active.keys.everyExport().map(({ id }) => id);
+  const stored = () => active.keys.everyExport().flatMap(({ id, receipt }) => (receipt.length > 0 ? id : []));
   const before = stored();
   await active.receipts.release(before.filter((id) => id !== junk[0]));
   assert.deepEqual(
@@ -131,6 +132,22 @@ test('a user who has used up its receipts stops no other, and frees them once th
     before.filter((id) => !junk.slice(1).includes(id)),
   );
   await wrap(bob, refused);
+  const { audit } = active.hsm;
+  const [last] = audit.read(audit.head.sequence - 5, 6).filter((line) => line.includes('REMOVE_RECEIPT'));
+  assert.ok(last?.includes(ofBob.handle));
+  // A copy in a session on another member must not be stored again as a key that never left.
+  const copy = { ...active.keys.visible(refused, bob), handle: 'deleted1' };
+  assert.deepEqual(
+    [copy, { ...copy, handle: 'deleted0' }].map((each) => active.keys.lacksReceipts(each)),
+    [true, false],
+  );
+
+  // Stored objects no longer add to a quota once the cluster is half full.
+  for (let i = 0; i < MAX_EXPORTS_OF_USER; i += 1)
+    vault.draft('export', `${draftKey(vault, 'bob')}/0`, ofBob);
+  await wrap(bob);
+  for (let i = 0; i < MAX_EXPORTS / 2; i += 1) vault.draft('export', `other${i}/0`, ofAlice);
+  await assert.rejects(wrap(bob), { code: 'full' });
   local.drop();
 });
 

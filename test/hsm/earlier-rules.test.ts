@@ -10,7 +10,7 @@ import {
 } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { after, test } from 'node:test';
-import { wrapAes } from '../../src/core/algorithms/key-wrap.ts';
+import { encryptOaep, wrapAes } from '../../src/core/algorithms/key-wrap.ts';
 import { keyOf, newHandle } from '../../src/hsm/keys/keys.ts';
 import { keyOperations } from '../../src/hsm/operations/keys.ts';
 import { mechanismOperations } from '../../src/hsm/operations/mechanisms.ts';
@@ -18,7 +18,7 @@ import { type AttributeValues, templateOf } from '../../src/hsm/protocol/attribu
 import type { Session } from '../../src/hsm/users/sessions.ts';
 import { CKD_NULL, CKM } from '../../src/pkcs11/constants.ts';
 import { cutFolder, LocalHsm } from '../support/hsm-interruptions.ts';
-import { AES, KWP, READABLE, WRAPS } from '../support/hsm-objects.ts';
+import { AES, KWP, nested, OAEP, READABLE, WRAPS } from '../support/hsm-objects.ts';
 
 const folder = cutFolder();
 const local = await new LocalHsm({ folder: `${folder}/hsm` }).start();
@@ -81,16 +81,28 @@ test('the protection that a parent key required becomes its template', async () 
   await derive(AES);
 });
 
-test('a key that had a rule, or can unwrap one without a template, is named', async () => {
+test('a key that had a rule, or can unwrap one, is named', async () => {
   const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
   const rsa = store(privateKey, { UNWRAP: true }, ['parent/wrap', 'parent/sensitive']);
   const handles = [
     rsa,
     store(newSecret(), {}, ['key/data']),
-    store(newSecret(), WRAPS, []),
+    store(newSecret(), { ...WRAPS, UNWRAP_TEMPLATE: nested(AES) }, []),
     store(newSecret(), {}, []),
   ];
   assert.deepEqual(await Promise.all(handles.map(isNamed)), [true, true, true, false]);
   // Another user may have added this rule, through the public key.
   assert.equal(active.keys.visible(rsa, ALICE).attributes.get('UNWRAP_TEMPLATE')?.length, 0);
+});
+
+test('the temporary key of an earlier RSA-AES blob is still not unwrapped alone', async () => {
+  const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
+  const wrappingHandle = store(privateKey, { UNWRAP: true }, []);
+  const wrapped = encryptOaep(privateKey, { oaepHash: 'sha256' }, randomBytes(32));
+  const unwrap = async () =>
+    operations.unwrapObject({ wrappingHandle, mechanism: OAEP, wrapped, template: templateOf(AES) }, ALICE);
+  await unwrap();
+  const hash = createHash('sha256').update('lockholm/hsm-restriction/1/head\0').update(wrapped).digest('hex');
+  active.hsm.vault.put('restriction', `${hash.slice(0, 32)}/head/rsa-aes`, {});
+  await assert.rejects(unwrap(), { code: 'wrapped-key' });
 });

@@ -41,7 +41,7 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
       ...(material.wasOutside ? [outsideOriginNote(material)] : []),
       ...(mayHaveUnknownExports(collected.holdings, material)
         ? [
-            `An HSM that had it was removed before it reported which keys had left it: somebody unknown may have it. ${soleHolderHint(material)}`,
+            `An HSM that had it was removed before it reported which keys had left it, or a restore lost that record: somebody unknown may have it. ${soleHolderHint(material)}`,
           ]
         : []),
       ...exportsOfMaterial(collected.hsmExports, material)
@@ -190,9 +190,9 @@ const untracedExportNote = (
       }, and it was not imported into this server: whoever can unwrap it has the key. ${isTrustedWrap ? TRUSTED_WRAP : AS_ITS_BLOB} ${soleHolderHint(material)}`;
 
 const TRUSTED_WRAP =
-  'It leaves only under keys that an administrator trusts, and comes back into these HSMs only as their templates say (trusted-wrap).';
+  'It leaves only under keys that an administrator trusts, and comes back into these HSMs only as their templates say (trusted-wrap). Its own templates do not come back with it.';
 const AS_ITS_BLOB =
-  'It is as safe as the wrapped copy and the unwrapping key (as-its-blob): unless an unwrap template forbids it, a user of that key can unwrap the copy as a readable key of any type, and the receipts of this key do not show that.';
+  'It is as safe as the wrapped copy and the unwrapping key (as-its-blob): unless that key never leaves and has an unwrap template that forbids it, a user of that key can unwrap the copy as a readable key of any type, and the receipts of this key do not show that.';
 
 const unreachableClusters = ({ holdings, silent }: Collected): readonly string[] =>
   holdings.flatMap(({ cluster }) => (cluster.extractable ? (silent.get(cluster.id) ?? []) : []));

@@ -82,9 +82,9 @@ export class Vault {
     return count;
   }
 
-  /** Like `count`, but includes removed objects, so it never decreases. */
-  countEver(kind: KindName): number {
-    return this.#objectsOf(kind).size;
+  /** The ids of the removed objects of a kind. A backup does not have them. */
+  removed(kind: KindName): readonly string[] {
+    return [...this.#objectsOf(kind)].flatMap(([id, { value }]) => (value === undefined ? id : []));
   }
 
   /** The last change of an HSM that is stored here. */

@@ -42,12 +42,16 @@ export function convertedTemplate(vault: Vault, key: HsmObject): Attributes {
 export function hasLostRule(vault: Vault, key: HsmObject): boolean {
   const material = secretOf(vault, key);
   if (material === undefined) return false;
-  if (isSet(key.attributes, 'UNWRAP') && nested(key.attributes, 'UNWRAP_TEMPLATE').size === 0) return true;
+  if (isSet(key.attributes, 'UNWRAP')) return true;
   const hash = hashOf(material);
   return ['key', 'parent'].some((scope) =>
     ruleNames.some((name) => vault.get('restriction', `${hash}/${scope}/${name}`)),
   );
 }
+
+/** Whether this OAEP ciphertext is the start of an RSA-AES blob of that commit, whose temporary key has no mark. */
+export const isEarlierHead = (vault: Vault, ciphertext: Uint8Array): boolean =>
+  vault.get('restriction', `${hashOfBytes('head', ciphertext)}/head/rsa-aes`) !== undefined;
 
 /** Returns the material of a secret or private key, unless the cluster has no rules. */
 function secretOf(vault: Vault, { material }: Key): KeyObject | undefined {
@@ -59,7 +63,14 @@ function hashOf(key: KeyObject): string {
   const material = publicKeyOf(key);
   const raw =
     material.type === 'secret' ? material.export() : material.export({ type: 'spki', format: 'der' });
-  const hash = createHash('sha256').update(`lockholm/hsm-restriction/1/${material.type}\0`).update(raw);
+  const hash = hashOfBytes(material.type, raw);
   raw.fill(0);
-  return hash.digest('hex').slice(0, 32);
+  return hash;
 }
+
+const hashOfBytes = (type: string, bytes: Uint8Array): string =>
+  createHash('sha256')
+    .update(`lockholm/hsm-restriction/1/${type}\0`)
+    .update(bytes)
+    .digest('hex')
+    .slice(0, 32);

@@ -30,8 +30,8 @@ export interface NewKey extends Pick<Key, 'label' | 'extractable' | 'material' |
 
 /** Looks up objects in the vault and in sessions, and enforces ownership, sharing and quotas. */
 export class Keys {
-  /** The material of session keys that were exported, and whether every such export got a stored receipt. */
-  readonly leftSession = new WeakMap<Material, boolean>();
+  /** The material of session keys that were exported without a stored receipt. They MUST NOT become stored keys. */
+  readonly leftUnrecorded = new WeakSet<Material>();
   readonly #hsm: UnlockedHsm;
   readonly #resolved = new WeakMap<Key, HsmObject>();
 
@@ -120,8 +120,11 @@ export class Keys {
 
   /** Whether a stored copy of the key would lack the receipt of an export. */
   lacksReceipts(key: HsmObject): boolean {
-    const wereStored = this.leftSession.get(key.material);
-    return wereStored !== undefined && (!wereStored || this.exports(receiptPrefix(key)).length === 0);
+    const prefix = receiptPrefix(key);
+    return (
+      this.leftUnrecorded.has(key.material) ||
+      this.#hsm.vault.removed('export').some((id) => id.startsWith(prefix))
+    );
   }
 
   /** Throws `full` unless the cluster has room for this many more objects. */
@@ -149,11 +152,13 @@ export class Keys {
     return this.#withPrefix('export', prefix).map(([, { receipt }]) => receipt);
   }
 
-  /** Returns the export receipts of all keys, including deleted ones, sorted by id. */
+  /** Returns the export receipts of all keys, including deleted ones, sorted by id. A removed receipt is empty. */
   everyExport(): readonly { readonly id: string; readonly receipt: Uint8Array }[] {
-    return [...this.#hsm.vault.entries('export')]
-      .sort(([a], [b]) => (a < b ? -1 : 1))
-      .map(([id, { receipt }]) => ({ id, receipt }));
+    const { vault } = this.#hsm;
+    return [
+      ...[...vault.entries('export')].map(([id, { receipt }]) => ({ id, receipt })),
+      ...vault.removed('export').map((id) => ({ id, receipt: new Uint8Array() })),
+    ].sort((a, b) => (a.id < b.id ? -1 : 1));
   }
 
   /** Returns stored keys for which `wasOutside` holds, in the order of their handles, after the given one. */

@@ -1,7 +1,7 @@
 /**
  * Limits the stored receipts of each user, because a cluster must fit into a backup. One user cannot use up the
  * receipts of the others, and frees its own by deleting keys. The evidence is moved rather than erased: a receipt is
- * removed only after the server has recorded it for the custody report, and its entry stays in the audit log.
+ * removed only after the server has recorded it for the custody report, and the audit log gets its statement.
  */
 import type { ValueOf } from '../files/objects.ts';
 import type { HsmObject } from '../objects/object.ts';
@@ -45,9 +45,14 @@ export class ReceiptQuota {
     return !isRepeated && !this.#keys.isTransient(key);
   }
 
-  /** Throws `full`. Each stored object adds one to its owner's quota, so that a user can export all of its keys. */
+  /**
+   * Throws `full`. Each stored object adds one to its owner's quota, so that a user can export all of its keys. That
+   * ends when the cluster is half full, which keeps the other half for the remaining users.
+   */
   requireRoom(key: HsmObject): void {
-    const owned = this.#keys.allStored().filter(({ owner }) => owner === key.owner).length;
+    const owned = this.#isHalfFull()
+      ? 0
+      : this.#keys.allStored().filter(({ owner }) => owner === key.owner).length;
     if (
       this.#keys.exports(receiptPrefix(key)).length >= MAX_EXPORTS_OF_KEY ||
       this.#count(key.owner) >= MAX_EXPORTS_OF_USER + owned ||
@@ -55,7 +60,7 @@ export class ReceiptQuota {
     )
       throw new HsmError(
         'full',
-        'a key has at most 100 stored receipts, a user 1,000 more than objects, and a cluster 10,000: wrap it under a key that it was wrapped under before, or delete keys that have left',
+        'a key has at most 100 stored receipts, a user about 1,000, and a cluster 10,000: wrap it under a key that it was wrapped under before, or delete keys that have left',
       );
   }
 
@@ -75,9 +80,14 @@ export class ReceiptQuota {
     const removable = this.removable();
     const ids = [...new Set(recorded)].filter((id) => removable.has(id));
     if (ids.length === 0) return;
-    this.#hsm.vault.store.requireSpace();
+    const { vault, audit } = this.#hsm;
+    vault.store.requireSpace();
+    for (const id of ids) {
+      const { statement } = decodeReceipt(vault.get('export', id)?.receipt ?? new Uint8Array());
+      audit.write('REMOVE_RECEIPT', { details: { statement } });
+    }
     await this.#hsm.commit(() => {
-      for (const id of ids) this.#hsm.vault.remove('export', id);
+      for (const id of ids) vault.remove('export', id);
     });
   }
 

@@ -15,6 +15,7 @@ import type { Mechanism } from '../protocol/mechanisms.ts';
 import type { ExportStatement } from '../protocol/receipts.ts';
 import { keyOrigins, keyUsages } from '../protocol/values.ts';
 import type { Session } from '../users/sessions.ts';
+import { isEarlierHead } from './earlier-rules.ts';
 import { inSoftware, isStored, newHandle, receiptPrefix } from './keys.ts';
 
 type HowExported = Pick<ExportStatement, 'mechanism' | 'wrappingHandle' | 'wrappingKey' | 'wrapped'>;
@@ -159,11 +160,7 @@ async function recordExport(
   const isKnown = hsm.vault.get('export', id) !== undefined;
   const isToStore = !isKnown && receipts.isToStore(object, how);
   if (isToStore) receipts.requireRoom(object);
-  if (keys.isTransient(object))
-    keys.leftSession.set(
-      object.material,
-      (isKnown || isToStore) && keys.leftSession.get(object.material) !== false,
-    );
+  else if (!isKnown && keys.isTransient(object)) keys.leftUnrecorded.add(object.material);
   // Every member must store the receipt, because any one of them may outlive the others.
   hsm.requireAllMembers();
   const { wrappingKey: _, ...details } = how;
@@ -180,13 +177,15 @@ async function recordExport(
 
 /** Decrypts a wrapped key, and parses it with `parse`. Throws `wrapped-key` if either fails. */
 export function unwrap(
+  { hsm }: Hsm,
   wrapping: HsmObject,
   mechanism: Mechanism,
   wrapped: Uint8Array,
   parse: (bytes: Buffer) => KeyObject | undefined,
 ): KeyObject {
   const cipher = cipherFor(permit(wrapping, 'UNWRAP', mechanism), mechanism, 'UNWRAP');
-  const bytes = wrapped.length <= MAX_WRAPPED ? cipher.decrypt(wrapped) : undefined;
+  const isAcceptable = wrapped.length <= MAX_WRAPPED && !isEarlierHead(hsm.vault, wrapped);
+  const bytes = isAcceptable ? cipher.decrypt(wrapped) : undefined;
   const material = bytes && !isTemporaryKey(bytes) ? parse(bytes) : undefined;
   bytes?.fill(0);
   if (material === undefined)

@@ -45,6 +45,7 @@ const opcodes = [
   'READ_KEY',
   'WRAP_KEY',
   'UNWRAP_KEY',
+  'REMOVE_RECEIPT',
   'KEY_USES',
   'BACKUP',
   'RESTORE',

@@ -97,7 +97,7 @@ export const toHsm = {
   readAudit: define(11, struct({ first: u64, limit: u32 }), struct({ lines: list(text) })),
   /**
    * Receipts of all exported keys, also of deleted ones: at most 100, in the order of ids, after the id `after`. They
-   * contain no secret. An erased HSM returns them until its process ends.
+   * contain no secret. An erased HSM returns them until its process ends. One that was removed to free a quota is empty.
    */
   exports: define(13, struct({ after: text }), exportList),
   /** Secret and private keys of any origin but `generated`: at most 500, by handle, after the handle `after`. */

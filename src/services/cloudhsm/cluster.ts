@@ -109,7 +109,7 @@ export interface ClusterRecord extends AccountRegion {
   readonly lost?: readonly HsmRecord[];
   /** The total hours of HSMs that were removed, each rounded up as AWS bills them. */
   readonly meteredHours?: number;
-  /** The last HSM was removed before all exports were recorded, so some may never be known. */
+  /** Some exports may never be known: the last HSM was removed before all were recorded, or a restore lost a record. */
   readonly unheard?: boolean;
   /** When the next daily backup is due; set since the activation. */
   readonly nextBackup?: number;

@@ -119,6 +119,11 @@ export function printKey(key: KeyInfo): void {
     ['check value', Buffer.from(key.checkValue).toString('hex')],
     ['leaves', exportStatus(key)],
     ['protection', protectionOf(key)],
+    ...(key.protection !== 'never-leaves' &&
+    usageOf(key) !== 'public' &&
+    Object.keys(key.templates).length > 0
+      ? [['note', 'a wrapped copy of this key does not keep its templates'] as const]
+      : []),
     ...Object.entries(key.templates).map(
       ([name, imposed]) =>
         [

@@ -9,7 +9,7 @@ import { readReceipt } from '../../../hsm/protocol/receipts.ts';
 import { type HsmState, keyOrigins } from '../../../hsm/protocol/values.ts';
 import type { HostReply } from '../../../hsm-host/client.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
-import { type Export, recordExport, recordUnwrapped } from '../../kms/index.ts';
+import { type Export, findExport, recordExport, recordUnwrapped } from '../../kms/index.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { type ClusterRecord, putCluster, putHsm, type StoredCluster } from '../cluster.ts';
 import { eventOf } from './progress.ts';
@@ -44,19 +44,38 @@ async function recordFrom(hsmId: string, cluster: ClusterRecord, parts: CloudHsm
     const { exports }: HostReply<'exports'> = await parts.host.call('exports', { hsmId, after });
     const last = exports.at(-1);
     if (last === undefined) break;
-    const verified = exports.map(({ receipt }) => read(receipt));
+    const stored = exports.filter(({ receipt }) => receipt.length > 0);
+    for (const { id, receipt } of exports)
+      if (receipt.length === 0) await checkRemoved(id, hsmId, cluster, parts);
+    const verified = stored.map(({ receipt }) => read(receipt));
     const changes = verified.map((each) => recordExport(parts.rows, cluster.account, each));
     const change = joinChanges(...(await Promise.all(changes)));
     if (change.put?.length) await parts.events.commit(change, eventOf(cluster, 'RecordExports', hsmId));
     await acknowledge(
       hsmId,
-      exports.map(({ id }) => id),
+      stored.map(({ id }) => id),
       parts,
     );
     after = last.id;
   }
   // An erased HSM does not report unwrapped keys. An HSM that is restored from its backup does.
   if (parts.host.state(hsmId) === 'active') await recordUnwrappedKeys(hsmId, cluster, parts);
+}
+
+/**
+ * The HSM removed this receipt after the server had recorded it. If the record is missing, the server was restored to
+ * an earlier time, and no longer knows every export of the cluster.
+ */
+async function checkRemoved(
+  id: string,
+  hsmId: string,
+  cluster: ClusterRecord,
+  parts: CloudHsm,
+): Promise<void> {
+  if ((await findExport(parts.rows, id.slice(id.indexOf('/') + 1))) !== undefined) return;
+  const stored = await parts.clusters.get(cluster, cluster.id);
+  if (stored === undefined || stored.value.unheard) return;
+  await parts.events.commit(putCluster(stored, { unheard: true }), eventOf(cluster, 'RecordExports', hsmId));
 }
 
 /** Lets the HSM free the quota of these receipts. If it cannot do so now, the next reading acknowledges them again. */
