@@ -142,6 +142,15 @@ groups:
           summary: The device of an HSM cluster is absent, fails or has no valid PIN, so its keys cannot be used.
           description: "`lockholm status` shows the cause, and `lockholm hsm device check` probes the device. Calls resume
             automatically once it works. After its PIN has changed, the tenant runs `lockholm hsm device login`."
+      - alert: LockholmClusterCertificateExpired
+        expr: lockholm_problem{kind="ClusterCertificateExpired"} == 1
+        for: 0m
+        labels:
+          severity: critical
+        annotations:
+          summary: The certificate of an HSM cluster, or of its CA, has expired, so its keys cannot be used.
+          description: No key is lost. Check the clock, then inform the tenant, whose administrator runs `lockholm hsm certificate
+            renew`. You cannot do that for them. Key stores resume automatically.
       - alert: LockholmUploadsRefused
         expr: lockholm_problem{kind="UploadsRefused"} == 1
         for: 1m
@@ -294,8 +303,8 @@ groups:
           severity: warning
         annotations:
           summary: The certificate of an HSM cluster, or of its CA, expires within 90 days.
-          description: Inform the tenant now. After that date, clients and key stores refuse to connect to the cluster. Its
-            certificate cannot be replaced, so the tenant must re-encrypt its data under keys of a new cluster first.
+          description: Inform the tenant, whose administrator runs `lockholm hsm certificate renew`. After that date, clients and
+            key stores refuse the cluster until it is renewed.
       - alert: LockholmObjectBucketDisputed
         expr: lockholm_problem{kind="ObjectBucketDisputed"} == 1
         for: 5m

@@ -8,6 +8,8 @@ import { registerList as registerAuditList } from './hsm/audit/list.ts';
 import { registerSave } from './hsm/audit/save.ts';
 import { registerVerify as registerAuditVerify } from './hsm/audit/verify.ts';
 import { registerBackup } from './hsm/backup.ts';
+import { registerRenew } from './hsm/certificate/renew.ts';
+import { registerShow } from './hsm/certificate/show.ts';
 import { applyCloudHsmVariables } from './hsm/cloudhsm-variables.ts';
 import { registerZeroize as registerClusterZeroize } from './hsm/cluster/zeroize.ts';
 import { registerReplace as registerClusterKeyReplace } from './hsm/cluster-key/replace.ts';
@@ -63,6 +65,11 @@ export function registerHsm(program: Command): void {
   registerClusterKeyReplace(
     hsm.command('cluster-key').description('the key that certifies the HSMs, which clients pin'),
   );
+  const certificate = hsm
+    .command('certificate')
+    .description('the certificate that your CA signed for the cluster');
+  registerShow(certificate);
+  registerRenew(certificate);
   registerBackup(hsm);
   registerMode(hsm);
   registerTamperAnswer(hsm);

@@ -19,7 +19,7 @@ import {
 } from '@peculiar/asn1-x509';
 
 export const ECDSA_WITH_SHA256 = '1.2.840.10045.4.3.2';
-const attributes = { CN: '2.5.4.3', O: '2.5.4.10', OU: '2.5.4.11' } as const;
+const attributes = { CN: '2.5.4.3', O: '2.5.4.10', OU: '2.5.4.11', description: '2.5.4.13' } as const;
 const SERIAL_SIZE = 16;
 
 export interface CertificateContent {

@@ -4,7 +4,7 @@
  */
 import { createHash, type KeyObject, X509Certificate } from 'node:crypto';
 import { checkClusterCertificate, newKey, signingRequest, spkiOfKey } from './certificates.ts';
-import { certify, isCurrent, keyCertificates, newClusterKey } from './cluster-key.ts';
+import { certificationOf, certify, isCurrent, keyCertificates, newClusterKey } from './cluster-key.ts';
 import type { ValueOf } from './files/objects.ts';
 import type { Facts } from './files/store.ts';
 import type { Change, Vault } from './files/vault.ts';
@@ -44,12 +44,12 @@ const factsFor = (ids: HsmIds, cluster: NewCluster, locked: Locked): Omit<Facts,
   mode: cluster.mode,
   tamperAnswer: cluster.tamperAnswer,
   zeroized: false,
-  clusterCertificate: cluster.certificate,
-  trustAnchor: cluster.trustAnchor,
+  clusterCertificate: certificationOf(cluster).certificate,
+  trustAnchor: certificationOf(cluster).trustAnchor,
 });
 
 /**
- * Rewrites the store if the cluster's credentials or key have changed. A new tamper answer only updates the superblock.
+ * Rewrites the store if the cluster's credentials, key or certificate have changed. A new tamper answer only updates the superblock.
  * Returns whether the HSM has new certificates.
  */
 export function rewriteForNewCredentials(hsm: UnlockedHsm, hostSecret: KeyObject): boolean {
@@ -70,7 +70,7 @@ export function rewriteForNewCredentials(hsm: UnlockedHsm, hostSecret: KeyObject
   return false;
 }
 
-/** Issues this HSM's certificates under a new cluster key. The rewrite destroys the former key. */
+/** Issues this HSM's certificates after a renewal, or under a new cluster key. The rewrite destroys a former key. */
 function recertify({ cluster, vault, identity, parts: { ids } }: UnlockedHsm, hostSecret: KeyObject): void {
   draftIdentity(vault, ids, cluster, identity.key);
   try {

@@ -16,10 +16,17 @@ import {
 import { DAY_MS } from '../core/clock.ts';
 import {
   type CertificateUse,
+  type Certification,
   CLUSTER_KEY_UNIT,
   CLUSTER_ORGANIZATION,
   checkChain,
   identityFingerprint,
+  isValidChain,
+  MAX_PEM_LENGTH,
+  NOT_VALID_NOW,
+  parseCertificate,
+  renewalHash,
+  requireAnchor,
 } from './protocol/chain.ts';
 import { HsmError } from './protocol/errors.ts';
 
@@ -62,20 +69,18 @@ export function selfSigned(key: KeyObject, { clusterId, hsmId }: CertificateSubj
   return issue(key, name, name, key, new Date(now - DAY_MS), new Date(now + 10 * 365 * DAY_MS));
 }
 
-/** Returns a certificate in PEM. It expires with the cluster's certificate. */
+/** Returns a certificate in PEM. It expires with the cluster's certificate, or with its `renewal`. */
 export function hsmCertificate(
   key: KeyObject,
   { clusterId, hsmId }: CertificateSubject,
   use: CertificateUse,
   clusterKey: KeyObject,
   clusterCertificate: string,
+  renewal?: Certification,
 ): string {
-  return issueUnder(
-    key,
-    distinguishedName({ CN: hsmId, O: clusterId, OU: use }),
-    clusterKey,
-    clusterCertificate,
-  );
+  const renewed = renewal && { description: renewalHash(renewal) };
+  const name = distinguishedName({ CN: hsmId, O: clusterId, OU: use, ...renewed });
+  return issueUnder(key, name, clusterKey, clusterCertificate, renewal?.certificate);
 }
 
 /** Returns the certificate in PEM by which a cluster's key names `key` as its successor. */
@@ -91,11 +96,16 @@ export function successorCertificate(
 /** Returns the fingerprint of a private key's public key. */
 export const keyFingerprint = (key: KeyObject): string => identityFingerprint(spkiOfKey(key));
 
-function issueUnder(key: KeyObject, name: Name, clusterKey: KeyObject, clusterCertificate: string): string {
-  const cluster = new X509Certificate(clusterCertificate);
-  const { subject } = AsnConvert.parse(cluster.raw, Certificate).tbsCertificate;
-  const [from, to] = [new Date(cluster.validFrom), new Date(cluster.validTo)];
-  return issue(key, name, subject, clusterKey, from, to);
+function issueUnder(
+  key: KeyObject,
+  name: Name,
+  clusterKey: KeyObject,
+  issuer: string,
+  datesOf = issuer,
+): string {
+  const { subject } = AsnConvert.parse(new X509Certificate(issuer).raw, Certificate).tbsCertificate;
+  const { validFrom, validTo } = new X509Certificate(datesOf);
+  return issue(key, name, subject, clusterKey, new Date(validFrom), new Date(validTo));
 }
 
 /** Throws `refused` unless the certificate matches the cluster's key and the trust anchor has signed it. */
@@ -116,6 +126,28 @@ export function checkClusterCertificate(key: KeyObject, certificate: string, tru
   const example = hsmCertificate(hsmKey, subject, 'active', key, certificate);
   try {
     checkChain([new X509Certificate(example)], cluster, anchor);
+  } catch (error) {
+    throw refuse((error as Error).message);
+  }
+}
+
+/**
+ * Returns the certificates without any text around them. Throws `refused` unless both are valid now, and the CA has
+ * certified the key and the subject of `first`, the certificate with which the cluster was initialized.
+ */
+export function checkRenewal(first: string, given: Certification): Certification {
+  const refuse = (message: string): HsmError => new HsmError('refused', message);
+  try {
+    const [cluster, anchor] = [parseCertificate(given.certificate), parseCertificate(given.trustAnchor)];
+    const { publicKey, subject } = parseCertificate(first);
+    if (!cluster.publicKey.equals(publicKey) || cluster.subject !== subject)
+      throw refuse("the certificate does not have the key and the subject of the cluster's certificate");
+    requireAnchor(cluster, anchor);
+    if (!isValidChain([], cluster, anchor, Date.now())) throw refuse(NOT_VALID_NOW);
+    const [certificate, trustAnchor] = [cluster.toString(), anchor.toString()];
+    if (Math.max(certificate.length, trustAnchor.length) > MAX_PEM_LENGTH)
+      throw refuse(`a certificate has more than ${MAX_PEM_LENGTH} characters`);
+    return { certificate, trustAnchor };
   } catch (error) {
     throw refuse((error as Error).message);
   }

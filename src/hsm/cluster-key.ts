@@ -2,7 +2,15 @@
 import type { KeyObject } from 'node:crypto';
 import { type CertificateSubject, hsmCertificate, newKey, successorCertificate } from './certificates.ts';
 import type { ValueOf } from './files/objects.ts';
-import { type CertificateUse, MAX_KEY_REPLACEMENTS, splitChain } from './protocol/chain.ts';
+import {
+  type CertificateUse,
+  type Certification,
+  MAX_KEY_REPLACEMENTS,
+  parseCertificate,
+  renewalHash,
+  renewalIn,
+  splitChain,
+} from './protocol/chain.ts';
 import { HsmError } from './protocol/errors.ts';
 
 type ClusterIdentity = ValueOf<'cluster'>;
@@ -19,11 +27,21 @@ export const certify = (
   ids: CertificateSubject,
   use: CertificateUse,
   cluster: ClusterIdentity,
-): string => hsmCertificate(key, ids, use, cluster.key, keyCertificates(cluster)) + successionOf(cluster);
+): string =>
+  hsmCertificate(key, ids, use, cluster.key, keyCertificates(cluster), cluster.renewal) +
+  successionOf(cluster);
 
-/** Whether a result of `certify` is from the cluster's present key. */
-export const isCurrent = (chain: string, cluster: ClusterIdentity): boolean =>
-  splitChain(chain).slice(1).join('') === successionOf(cluster);
+/** Returns the certificates that clients see. The first ones stay in the cluster object, and name the family in backups. */
+export const certificationOf = (cluster: ClusterIdentity): Certification => cluster.renewal ?? cluster;
+
+/** Whether a result of `certify` is from the cluster's present key and certificate. */
+export function isCurrent(chain: string, cluster: ClusterIdentity): boolean {
+  const [own = '', ...keys] = splitChain(chain);
+  const renewal = own === '' ? undefined : renewalIn(parseCertificate(own));
+  return (
+    keys.join('') === successionOf(cluster) && renewal === (cluster.renewal && renewalHash(cluster.renewal))
+  );
+}
 
 /** Returns the members of the cluster object that replace its key. Throws `refused` if the chain is at its limit. */
 export function newClusterKey(

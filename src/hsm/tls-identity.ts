@@ -1,6 +1,7 @@
 /** The key and certificates that authenticate an HSM to its clients, depending on the keys that it has in memory. */
 import { createPrivateKey, type KeyObject } from 'node:crypto';
 import { selfSigned } from './certificates.ts';
+import { certificationOf } from './cluster-key.ts';
 import type { Superblock } from './files/superblock.ts';
 import type { CertificateUse } from './protocol/chain.ts';
 import { openFromHost } from './unlock/wraps.ts';
@@ -24,7 +25,8 @@ export function tlsIdentity(
 ): TlsIdentity {
   if (hsm !== undefined) {
     const { key, certificate } = hsm.identity;
-    if (certificate !== '') return { key, chain: certificate + hsm.cluster.certificate, use: 'active' };
+    if (certificate !== '')
+      return { key, chain: certificate + certificationOf(hsm.cluster).certificate, use: 'active' };
     return { key, chain: selfSigned(key, ids), use: 'self' };
   }
   const locked = facts === undefined ? undefined : openFromHost(hostSecret, facts.lockedKey);

@@ -4,6 +4,7 @@
 import type { KeyObject } from 'node:crypto';
 import { canonicalJson } from '../core/canonical-json.ts';
 import { signWith } from './certificates.ts';
+import { certificationOf } from './cluster-key.ts';
 import type { AuditLog } from './files/audit-log.ts';
 import type { ValueOf } from './files/objects.ts';
 import type { Vault } from './files/vault.ts';
@@ -99,7 +100,7 @@ export class UnlockedHsm {
     return encodeReceipt({
       statement,
       certificate,
-      clusterCertificate: this.cluster.certificate,
+      clusterCertificate: certificationOf(this.cluster).certificate,
       signature,
     });
   }

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { assertDefined, parseAccountId } from '../../src/core/ids.ts';
-import { certificateFingerprint, parseCertificate } from '../../src/hsm/protocol/chain.ts';
+import { certificateFingerprint, keyFingerprintOf, parseCertificate } from '../../src/hsm/protocol/chain.ts';
 import type { ClusterEntry } from '../../src/services/cloudhsm/directory.ts';
 import { listHsmClusters } from '../../src/services/cloudhsm/operator/list-hsm-clusters.ts';
 import { TestCluster } from '../support/hsm-cluster.ts';
@@ -44,9 +44,12 @@ async function everywhere(): Promise<readonly ClusterEntry[]> {
       trustAnchor,
       clusterCertificate,
       clusterCertificateFingerprint: certificateFingerprint(parseCertificate(clusterCertificate)),
+      firstKey: keyFingerprintOf(parseCertificate(clusterCertificate)),
       family: cluster.clusterId,
       lost: [],
-      hsms: [{ id, zone, address, state: 'active', serves: true, identity: '', created: 0 }],
+      hsms: [
+        { id, zone, address, state: 'active', serves: true, identity: '', isExpired: false, created: 0 },
+      ],
     },
   ];
 }

@@ -8,6 +8,7 @@ import { createServer } from 'node:tls';
 import { compareHeads } from '../../src/cli/hsm/audit/heads.ts';
 import { checkPins } from '../../src/cli/hsm/cluster-key/pins.ts';
 import { hsmCertificate, newKey } from '../../src/hsm/certificates.ts';
+import { recertifyCluster } from '../../src/hsm/client/one-time-ca.ts';
 import { certify, newClusterKey } from '../../src/hsm/cluster-key.ts';
 import type { ValueOf } from '../../src/hsm/files/objects.ts';
 import { lineHash } from '../../src/hsm/protocol/audit.ts';
@@ -18,6 +19,7 @@ import {
 } from '../../src/hsm/protocol/chain.ts';
 import { ALPN } from '../../src/hsm/protocol/messages.ts';
 import type { HsmStatus } from '../../src/hsm-host/messages.ts';
+import { followRenewal } from '../../src/services/cloudhsm/cluster/certificates.ts';
 import { isSuccession, reportedKeys } from '../../src/services/cloudhsm/cluster/cluster-keys.ts';
 import type { ClusterRecord } from '../../src/services/cloudhsm/cluster.ts';
 import { connectToHsm } from '../../src/services/kms/key-stores/cloudhsm/login.ts';
@@ -137,6 +139,28 @@ test('the server pins a key that all active HSMs have, and none from before acti
   assert.equal(isSuccession(row, reportedKeys(row, lost), [lost, won]), false);
   assert.equal(isSuccession(row, reportedKeys(row, won), [won, won]), true);
   assert.deepEqual(reportedKeys(row, successorOf(inactive)), []);
+});
+
+test('the server follows a renewal only if the cluster key has signed it', async () => {
+  const present = copyCluster();
+  const { clusterKeys } = (await cluster.connect(hsm)).peer;
+  const initialization = { clusterCertificate: present.certificate, trustAnchor: present.trustAnchor };
+  const row = { clusterKeys, initialization } as ClusterRecord;
+  const { anchor: trustAnchor, certificate } = recertifyCluster(ids.clusterId, present.certificate);
+  const renewal = { certificate, trustAnchor };
+  const report = (signer: ValueOf<'cluster'>) =>
+    ({
+      certificate: certify(newKey(), ids, 'active', signer),
+      clusterCertificate: certificate,
+      trustAnchor,
+    }) as HsmStatus;
+  const renewed = report({ ...present, renewal });
+  assert.deepEqual(followRenewal(row, [renewed]), { ...initialization, renewal });
+  assert.equal(followRenewal(row, [report(present)]), undefined);
+  assert.equal(followRenewal(row, [report({ ...inactive, renewal })]), undefined);
+  assert.equal(followRenewal(row, [renewed, report(present)]), undefined);
+  const another = recertifyCluster(ids.clusterId, present.certificate);
+  assert.equal(followRenewal(row, [{ ...renewed, trustAnchor: another.anchor }]), undefined);
 });
 
 test('a pinned key is enforced even if the peer claims another cluster', async () => {

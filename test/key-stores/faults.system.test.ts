@@ -4,7 +4,6 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { after, before, beforeEach, test } from 'node:test';
 import { proveUnlockCode } from '../../src/hsm/client/unlock.ts';
-import { certificateFingerprint, parseCertificate } from '../../src/hsm/protocol/chain.ts';
 import {
   credentialTable,
   type DiscardedCredential,
@@ -218,12 +217,8 @@ test('a disconnect asks each HSM that was down before it drops the password', as
   const settled = await credential();
   assert.deepEqual([settled.state, settled.notReached, settled.later?.length], ['discarded', [], 1]);
   assert.equal(settled.receipt, waiting.receipt);
-  const { clusterCertificate, trustAnchor } = await first.describe();
-  const later = readStoreReceipt(Buffer.from(settled.later?.[0] ?? '', 'base64'), {
-    clusterId: store.cluster.clusterId,
-    clusterCertificate: certificateFingerprint(parseCertificate(clusterCertificate)),
-    trustAnchor,
-  });
+  const { peer } = await store.cluster.connect(first);
+  const later = readStoreReceipt(Buffer.from(settled.later?.[0] ?? '', 'base64'), peer);
   assert.deepEqual([later.type, later.hsmId], ['password', second.plan.hsmId]);
   assert.deepEqual(await kms.rows.scan(credentialTable, '', { limit: 1 }), []);
   await store.cluster.pair(first, second);

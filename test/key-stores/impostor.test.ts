@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { canonicalJson } from '../../src/core/canonical-json.ts';
 import { hsmCertificate, newKey, signingRequest, signWith } from '../../src/hsm/certificates.ts';
-import { certificateFingerprint, parseCertificate } from '../../src/hsm/protocol/chain.ts';
 import { encodeReceipt, RECEIPT_PREFIX } from '../../src/hsm/protocol/receipts.ts';
 import { readStoreReceipt } from '../../src/services/kms/key-stores/cloudhsm/receipt.ts';
 import { ADMIN, ALICE } from '../support/hsm-cluster.ts';
@@ -41,12 +40,7 @@ for (const [what, subject] of [
   });
 
 test('a receipt under another certificate of the CA is refused', async () => {
-  const { clusterCertificate: pem, trustAnchor } = (await store.hsms[0]?.describe()) ?? assert.fail();
-  const trusted = {
-    clusterId: store.cluster.clusterId,
-    clusterCertificate: certificateFingerprint(parseCertificate(pem)),
-    trustAnchor,
-  };
+  const { peer: trusted } = await store.cluster.connect(store.hsms[0] ?? assert.fail());
   const [clusterKey, key] = [newKey(), newKey()];
   const clusterCertificate = store.cluster.ca.sign(signingRequest(clusterKey, trusted.clusterId));
   const place = { clusterId: trusted.clusterId, hsmId: 'hsm-first234567' };

@@ -12,28 +12,28 @@ import { newKey, spkiOfKey } from '../../src/hsm/certificates.ts';
 export interface CustomerCa {
   /** PEM. */
   readonly certificate: string;
-  /** Returns the certificate for a signing request, both PEM. `subject` replaces the requested one. */
-  sign(csr: string, subject?: Name): string;
+  /** Returns the certificate for a signing request, both PEM. `subject` replaces the requested one, and `ms` the lifetime. */
+  sign(csr: string, subject?: Name, ms?: number): string;
 }
 
 export function makeCustomerCa(days = 3652): CustomerCa {
   const issuerKey = newKey();
   const issuer = distinguishedName({ CN: 'Customer CA' });
-  const issue = (subject: Name, spki: Uint8Array): string =>
+  const issue = (subject: Name, spki: Uint8Array, ms = days * DAY_MS): string =>
     issueCertificate({
       spki,
       subject,
       issuer,
       issuerKey,
       from: new Date(),
-      to: new Date(Date.now() + days * DAY_MS),
+      to: new Date(Date.now() + ms),
     });
   return {
     certificate: issue(issuer, spkiOfKey(issuerKey)),
-    sign(csr, subject) {
+    sign(csr, subject, ms) {
       const der = Buffer.from(csr.replace(/-----.*-----/g, ''), 'base64');
       const request = AsnConvert.parse(der, CertificationRequest).certificationRequestInfo;
-      return issue(subject ?? request.subject, Buffer.from(AsnConvert.serialize(request.subjectPKInfo)));
+      return issue(subject ?? request.subject, Buffer.from(AsnConvert.serialize(request.subjectPKInfo)), ms);
     },
   };
 }

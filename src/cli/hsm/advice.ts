@@ -1,6 +1,7 @@
 /** Converts errors of an HSM to messages that say what to do next. */
 
-import { NOT_PINNED } from '../../hsm/protocol/chain.ts';
+import { RENEW_COMMAND } from '../../hsm/client/address.ts';
+import { EXPIRED_AND_UNKNOWN, NOT_PINNED, NOT_VALID_NOW } from '../../hsm/protocol/chain.ts';
 import { HsmError, type HsmErrorCode } from '../../hsm/protocol/errors.ts';
 import type { HsmState } from '../../hsm/protocol/values.ts';
 import { Failure } from '../failure.ts';
@@ -75,6 +76,13 @@ function nextStep({ code, message }: HsmError): string | undefined {
       'Nothing was sent to it. It is an impostor, or it has a former key, as after a restore from an earlier backup. ' +
       'To accept that key, get it from lockholm hsm info on the machine of the HSM, and pass it as --cluster-key. ' +
       'If a new cluster has taken over the address, name it with --cluster-id.'
+    );
+  if (code === 'untrusted' && message === NOT_VALID_NOW)
+    return `Nothing was sent to it, and no key is lost. Check the clock. Then an administrator renews it: ${RENEW_COMMAND}`;
+  if (code === 'untrusted' && message === EXPIRED_AND_UNKNOWN)
+    return (
+      'Nothing was sent to it. Pass --cluster-key: the fingerprint that activation printed, ' +
+      'or that lockholm hsm info shows on the machine of the HSM.'
     );
   // A locked HSM cannot prove its identity, so a client that would send secrets stops here.
   return code === 'untrusted' && message === 'the HSM is locked' ? byState.locked : byCode[code];

@@ -60,7 +60,7 @@ export async function listClusterProfiles(): Promise<readonly ClusterProfile[]> 
   return profiles.filter((profile) => profile !== undefined);
 }
 
-/** Records an HSM that `anchor` has authenticated. A saved anchor is never replaced, because any CA can claim any id. */
+/** Records an HSM that `anchor` has authenticated. This never replaces a saved anchor, because any CA can claim any id. */
 export async function rememberHsm(clusterId: string, anchor: string, address: string): Promise<void> {
   try {
     const saved = await readFileIfExists(anchorPath(clusterId));
@@ -72,6 +72,13 @@ export async function rememberHsm(clusterId: string, anchor: string, address: st
   } catch {
     // Without a writable home folder, the user has to repeat the options.
   }
+}
+
+/** After a renewal, replaces the saved anchor if that has authenticated the HSM. The former one is kept beside it. */
+export async function replaceSavedAnchor(clusterId: string, former: string, next: string): Promise<void> {
+  if ((await readFileIfExists(anchorPath(clusterId)).catch(() => undefined)) !== former) return;
+  await writePrivateFile(pathOf(clusterId, `customerCA-until-${Date.now()}.crt`), former);
+  await writePrivateFile(anchorPath(clusterId), next);
 }
 
 /** Returns the path if there is such a file. */

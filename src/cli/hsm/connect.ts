@@ -39,10 +39,10 @@ export async function connectToHsm(
   }
 }
 
-/** If the server named the cluster's certificate, no other certificate of the CA is accepted. */
+/** If the server named the key of the cluster's certificate, no other cluster of the CA is accepted. */
 async function trustOf(
-  { clusterCertificate }: Target,
-  { trustAnchor, clusterId, identity }: Selection,
+  { family }: Target,
+  { trustAnchor, clusterId, identity, allowExpired }: Selection,
   allowLocked: boolean,
 ): Promise<Trust> {
   if (identity !== undefined) return { identity };
@@ -50,7 +50,8 @@ async function trustOf(
   return {
     anchor,
     allowLocked,
-    ...(clusterCertificate !== undefined && { clusterCertificate }),
+    allowExpired: allowExpired === true,
+    family,
     ...(clusterId !== undefined && { clusterId }),
   };
 }

@@ -1,14 +1,14 @@
 import type { Command } from 'commander';
 import { addressText } from '../../hsm/client/address.ts';
 import { HsmConnection } from '../../hsm/client/connection.ts';
-import { identityFingerprint } from '../../hsm/protocol/chain.ts';
+import { identityFingerprint, NOT_VALID_NOW } from '../../hsm/protocol/chain.ts';
 import { HsmError } from '../../hsm/protocol/errors.ts';
 import { hsmStates, modes } from '../../hsm/protocol/values.ts';
 import { Failure } from '../failure.ts';
 import { print, printFacts } from '../output.ts';
 import { type Answer, setAnswerAction } from './answer.ts';
 import { connectToHsm } from './connect.ts';
-import { addHsmOptions, type Selection, type Target, targetsOf } from './selection.ts';
+import { addHsmOptions, readAnchor, type Selection, type Target, targetsOf } from './selection.ts';
 import { fetchUnverifiedIdentity } from './unverified-identity.ts';
 
 export function registerInfo(hsm: Command): void {
@@ -78,7 +78,7 @@ async function readHsmInfo(target: Target, selection: Selection): Promise<Found>
   } catch (error) {
     const why = error instanceof Failure ? error.cause : error;
     if (!(why instanceof HsmError)) throw error;
-    return why.code === 'untrusted' ? unproven(target, why) : unreachable(address, why);
+    return why.code === 'untrusted' ? unproven(target, selection, why) : unreachable(address, why);
   }
 }
 
@@ -93,11 +93,15 @@ const unreachable = (address: string, { message: reason }: HsmError): Found => (
   reason,
 });
 
-/** Describes a peer that failed authentication: either an HSM that is waiting to join, or an impostor. */
-async function unproven({ address }: Target, why: HsmError): Promise<Found> {
+/** Describes a peer that failed authentication: an HSM that is waiting to join or has expired, or an impostor. */
+async function unproven({ address }: Target, { trustAnchor }: Selection, why: HsmError): Promise<Found> {
   const where = addressText(address);
   try {
-    const trust = { identity: identityFingerprint(await fetchUnverifiedIdentity(address)) };
+    // The chain of an expired HSM has the cluster key, which its renewal needs. Only `info` is sent.
+    const trust =
+      why.message === NOT_VALID_NOW
+        ? { anchor: await readAnchor(trustAnchor), allowLocked: true, allowExpired: true }
+        : { identity: identityFingerprint(await fetchUnverifiedIdentity(address)) };
     const found = await describeHsm(await HsmConnection.connect({ address, trust }), where, false);
     return { ...found, reason: found.reason || why.message };
   } catch (error) {

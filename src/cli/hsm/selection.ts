@@ -24,6 +24,8 @@ export interface Selection {
   readonly identity?: string;
   /** The fingerprint of the cluster's present key. It replaces the pinned one. */
   readonly clusterKey?: string;
+  /** Set by the commands that end an expiry, and by no option. The cluster's key must then be pinned. */
+  readonly allowExpired?: true;
   readonly data: string;
   readonly json?: boolean;
 }
@@ -34,8 +36,8 @@ export interface Target {
   readonly hsmId?: string;
   /** SHA-256 of the HSM's public key, in hexadecimal, as reported by its host. */
   readonly identity?: string;
-  /** The fingerprint of the cluster's certificate. */
-  readonly clusterCertificate?: string;
+  /** The fingerprint of the key in the cluster's certificate. */
+  readonly family?: string;
 }
 
 /** Adds the options that fill a `Selection`. `applyClusterProfile` supplies those that are left out. */
@@ -69,7 +71,7 @@ export const addHsmOptions = (command: Command): Command =>
 
 /** Returns the option `--trust-anchor`. */
 export const trustAnchorOption = (): Option =>
-  new Option('--trust-anchor <file>', 'customerCA.crt, with which the cluster was initialized')
+  new Option('--trust-anchor <file>', 'customerCA.crt, of the CA that signed the cluster’s certificate')
     .env(HSM_TRUST_ANCHOR)
     .argParser(parsePath);
 
@@ -117,7 +119,7 @@ async function findClusterHsms(data: string, clusterId: string): Promise<readonl
   return found.Hsms.map(({ HsmId, Address, Port, Identity }) => ({
     hsmId: HsmId,
     ...(Identity !== undefined && { identity: Identity }),
-    ...(found.ClusterCertificate !== undefined && { clusterCertificate: found.ClusterCertificate }),
+    ...(found.FirstKey !== undefined && { family: found.FirstKey }),
     address: { host: Address, port: Port },
   }));
 }

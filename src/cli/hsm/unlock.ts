@@ -68,7 +68,9 @@ async function unlockAll(options: Options): Promise<Answer> {
     question: 'Unlock code',
     twice: false,
   });
-  const { done, failures } = await withEachHsm(options, (hsm) => unlockOne(hsm, code));
+  const { done, failures } = await withEachHsm({ ...options, allowExpired: true }, (hsm) =>
+    unlockOne(hsm, code),
+  );
   const lines = done.map(lineOf);
   if (failures.length > 0)
     throw new Failure(

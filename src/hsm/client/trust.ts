@@ -3,11 +3,14 @@ import { timingSafeEqual, type X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
 import {
   certificateFingerprint,
-  checkChain,
+  checkIssuer,
   identityFingerprint,
   isOfCluster,
+  isValidChain,
+  NOT_VALID_NOW,
   parseCertificate,
   peerChain,
+  requireAnchor,
   requireClusterKey,
   spkiOf,
   untrusted,
@@ -18,7 +21,10 @@ import {
  * - `anchor`: the customer's CA certificate (PEM).
  * - `allowLocked`: accept a locked HSM, in order to unlock it. Never send it passwords or plaintext, because its host
  *   can obtain its TLS key.
+ * - `allowExpired`: accept certificates that are not valid now. The CA then vouches for nothing, so the caller MUST send
+ *   nothing unless it has pinned the cluster's key.
  * - `clusterCertificate`: pins the cluster's certificate by fingerprint, because the CA may have signed others.
+ * - `family`: does the same by the fingerprint of that certificate's key, which a renewal keeps.
  * - `clusterKey`: pins the cluster's key by fingerprint, because its predecessors may have been copied.
  * - `identity`: the fingerprint (SHA-256 of the public key, hexadecimal) of an HSM that has no certificate yet, as
  *   reported by its host.
@@ -27,9 +33,11 @@ export type Trust =
   | {
       readonly anchor: string;
       readonly clusterCertificate?: string;
+      readonly family?: string | undefined;
       readonly clusterKey?: string | undefined;
       readonly clusterId?: string;
       readonly allowLocked: boolean;
+      readonly allowExpired?: boolean;
     }
   | { readonly identity: string };
 
@@ -38,7 +46,9 @@ export interface HsmPeer {
   readonly hsmId: string;
   readonly clusterId: string;
   readonly locked: boolean;
-  /** In PEM. It is shared by all clusters of a family. Empty if only the identity is known. */
+  /** Whether a certificate is not valid now. Only `allowExpired` admits such an HSM. */
+  readonly isExpired: boolean;
+  /** In PEM. All clusters of a family have the same key in it. Empty if only the identity is known. */
   readonly clusterCertificate: string;
   /** Fingerprints of the cluster's key and its predecessors, newest first. Empty if only the identity is known. */
   readonly clusterKeys: readonly string[];
@@ -50,22 +60,33 @@ export function checkPeer(socket: TLSSocket, trust: Trust): HsmPeer {
   const [leaf] = chain;
   if (leaf === undefined) throw untrusted('the HSM shows no certificate');
   if ('identity' in trust) return checkIdentity(leaf, trust.identity);
-  // Without a cluster's certificate, `checkChain` refuses the issuer.
+  // Without a cluster's certificate, `checkIssuer` refuses the issuer.
   const end = Math.max(1, chain.findIndex(isOfCluster));
   const cluster = chain[end];
   if (cluster === undefined) throw untrusted('the HSM shows no certificate of its cluster');
-  const { hsmId, clusterId, use, clusterKeys } = checkChain(
-    chain.slice(0, end),
-    cluster,
-    parseCertificate(trust.anchor),
-  );
-  if (trust.clusterCertificate !== undefined && trust.clusterCertificate !== certificateFingerprint(cluster))
+  const [shown, anchor] = [chain.slice(0, end), parseCertificate(trust.anchor)];
+  requireAnchor(cluster, anchor);
+  const { hsmId, clusterId, use, clusterKeys } = checkIssuer(shown, cluster);
+  const isExpired = !isValidChain(shown, cluster, anchor, Date.now());
+  if (isExpired && !trust.allowExpired) throw untrusted(NOT_VALID_NOW);
+  if (
+    (trust.clusterCertificate !== undefined &&
+      trust.clusterCertificate !== certificateFingerprint(cluster)) ||
+    (trust.family !== undefined && trust.family !== clusterKeys.at(-1))
+  )
     throw untrusted("the HSM's issuer is not the certificate of this cluster");
   if (trust.clusterId !== undefined && trust.clusterId !== clusterId)
     throw untrusted(`the HSM belongs to cluster ${clusterId}`);
   requireClusterKey({ clusterKeys }, trust.clusterKey);
   if (use === 'locked' && !trust.allowLocked) throw untrusted('the HSM is locked');
-  return { hsmId, clusterId, locked: use === 'locked', clusterCertificate: cluster.toString(), clusterKeys };
+  return {
+    hsmId,
+    clusterId,
+    locked: use === 'locked',
+    isExpired,
+    clusterCertificate: cluster.toString(),
+    clusterKeys,
+  };
 }
 
 function checkIdentity(leaf: X509Certificate, identity: string): HsmPeer {
@@ -73,5 +94,12 @@ function checkIdentity(leaf: X509Certificate, identity: string): HsmPeer {
   const expected = Buffer.from(identity.toLowerCase());
   if (shown.length !== expected.length || !timingSafeEqual(shown, expected))
     throw untrusted('the HSM has another identity');
-  return { hsmId: '', clusterId: '', locked: true, clusterCertificate: '', clusterKeys: [] };
+  return {
+    hsmId: '',
+    clusterId: '',
+    locked: true,
+    isExpired: false,
+    clusterCertificate: '',
+    clusterKeys: [],
+  };
 }

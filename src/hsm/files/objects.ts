@@ -96,6 +96,8 @@ const extension = trailing(extensionFields);
  * (fingerprints) of the HSMs that were connected at the last one, which may still have certificates from the former key.
  */
 const succession = trailing(struct({ certificates: text, members: list(text) }));
+/** The certificates that have replaced the first ones. An object with them MUST have a succession, even an empty one. */
+const renewal = trailing(struct({ certificate: text, trustAnchor: text }));
 
 /** The numbers are part of the format. */
 export const kinds = {
@@ -115,6 +117,7 @@ export const kinds = {
       mode: u8,
       tamperAnswer: u8,
       succession,
+      renewal,
     }),
   },
   /** Keyed by HSM id. `receipt`: the approval, signed by the HSM that recorded it. */

@@ -1,8 +1,8 @@
 import { createPublicKey, randomBytes } from 'node:crypto';
-import { keyFingerprint } from '../certificates.ts';
+import { checkRenewal, keyFingerprint } from '../certificates.ts';
 import { newClusterKey } from '../cluster-key.ts';
 import type { ValueOf } from '../files/objects.ts';
-import { identityFingerprint } from '../protocol/chain.ts';
+import { certificateFingerprint, identityFingerprint, parseCertificate } from '../protocol/chain.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { MAX_PIN, modes, tamperAnswers } from '../protocol/values.ts';
 import { CODE_SIZE, formatCode } from '../unlock/code.ts';
@@ -16,6 +16,7 @@ type Names =
   | 'replaceUnlockCode'
   | 'confirmUnlockCode'
   | 'replaceClusterKey'
+  | 'renewCertificate'
   | 'setMode'
   | 'setTamperAnswer'
   | 'setDevicePin'
@@ -101,6 +102,21 @@ export function clusterOperations({ hsm, device }: Hsm, hooks: ClusterHooks): Op
       if (keyFingerprint(hsm.cluster.key) !== clusterKey)
         throw new HsmError('busy', 'another member changed the cluster at the same time');
       return { clusterKey, notReached };
+    },
+
+    async renewCertificate(given, { user }) {
+      hsm.requireAllMembers();
+      const renewal = checkRenewal(hsm.cluster.certificate, given);
+      const details = {
+        certificate: certificateFingerprint(parseCertificate(renewal.certificate)),
+        trustAnchor: certificateFingerprint(parseCertificate(renewal.trustAnchor)),
+      };
+      audit.write('RENEW_CERTIFICATE', { user, details });
+      const { succession = { certificates: '', members: [] } } = hsm.cluster;
+      const notReached = await change({ succession, renewal });
+      if (hsm.cluster.renewal?.certificate !== renewal.certificate)
+        throw new HsmError('busy', 'another member changed the cluster at the same time');
+      return { notReached };
     },
 
     async setMode({ mode }, { user }) {

@@ -32,6 +32,7 @@ export const refusalOpcodes: Partial<Record<MessageName, Opcode>> = {
   replaceUnlockCode: 'REPLACE_UNLOCK_CODE',
   confirmUnlockCode: 'CONFIRM_UNLOCK_CODE',
   replaceClusterKey: 'REPLACE_CLUSTER_KEY',
+  renewCertificate: 'RENEW_CERTIFICATE',
   setMode: 'SET_MODE',
   setTamperAnswer: 'SET_TAMPER_ANSWER',
   setDevicePin: 'SET_DEVICE_PIN',

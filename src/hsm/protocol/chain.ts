@@ -26,7 +26,19 @@ export interface HsmCertificate {
   readonly use: CertificateUse;
   /** The fingerprints of the key that issued it and of that key's predecessors, newest first. */
   readonly clusterKeys: readonly string[];
+  /** The `renewalHash` of the certificates that an administrator has installed. Undefined while the first ones apply. */
+  readonly renewal: string | undefined;
 }
+
+/** A cluster's certificate, and that of the CA that signed it, in PEM. */
+export interface Certification {
+  readonly certificate: string;
+  readonly trustAnchor: string;
+}
+
+/** "SignedCert", "TrustAnchor" of InitializeCluster: at most 5,000 characters, whatever the shape allows. */
+export const MAX_PEM_LENGTH = 5000;
+export const NOT_VALID_NOW = 'the certificate of the cluster, or of its CA, has expired or is not valid yet';
 
 /**
  * Verifies the chain, or throws `untrusted`. This proves only that the HSM belongs to one of the customer's clusters.
@@ -39,23 +51,62 @@ export function checkChain(
   anchor: X509Certificate,
   now = Date.now(),
 ): HsmCertificate {
-  const [hsm, ...keys] = shown;
-  if (hsm === undefined) throw untrusted('the HSM shows no certificate');
+  requireAnchor(cluster, anchor);
+  const checked = checkIssuer(shown, cluster);
+  require_(isValidChain(shown, cluster, anchor, now), NOT_VALID_NOW);
+  return checked;
+}
+
+/** Throws `untrusted` unless the CA has signed the cluster's certificate. It checks no dates. */
+export function requireAnchor(cluster: X509Certificate, anchor: X509Certificate): void {
   require_(anchor.verify(anchor.publicKey), 'the trust anchor is not self-signed');
   require_(isIssuedBy(cluster, anchor), "the trust anchor did not sign the cluster's certificate");
+}
+
+/**
+ * Verifies the part of the chain that the cluster has signed, or throws `untrusted`. It checks no dates and no CA, so
+ * the caller MUST know the cluster's key by other means, or check both itself.
+ */
+export function checkIssuer(shown: readonly X509Certificate[], cluster: X509Certificate): HsmCertificate {
+  const [hsm, ...keys] = shown;
+  if (hsm === undefined) throw untrusted('the HSM shows no certificate');
   require_(isOfCluster(cluster), "the HSM's issuer is not the certificate of a cluster");
   require_(
     isUnder(shown, cluster.publicKey) && (keys.at(-1) ?? hsm).issuer === cluster.subject,
     "the cluster did not issue the HSM's certificate",
   );
-  for (const each of [...shown, cluster, anchor])
-    require_(isValid(each, now), 'a certificate is not valid now');
   const subject = subjectOf(hsm);
   const use = subject.get('OU');
   if (use !== 'active' && use !== 'locked') throw untrusted('the certificate is not an HSM certificate');
-  const clusterKeys = [...keys, cluster].map((each) => identityFingerprint(spkiOf(each)));
-  return { hsmId: subject.get('CN') ?? '', clusterId: subject.get('O') ?? '', use, clusterKeys };
+  const clusterKeys = [...keys, cluster].map(keyFingerprintOf);
+  const [hsmId, clusterId] = [subject.get('CN') ?? '', subject.get('O') ?? ''];
+  return { hsmId, clusterId, use, clusterKeys, renewal: renewalIn(hsm) };
 }
+
+/** The dates in the certificates of cluster keys do not count: their issuers are destroyed, and cannot renew them. */
+export const isValidChain = (
+  shown: readonly X509Certificate[],
+  cluster: X509Certificate,
+  anchor: X509Certificate,
+  now: number,
+): boolean => [...shown.slice(0, 1), cluster, anchor].every((each) => isValid(each, now));
+
+/** An HSM's certificate has this hash in its subject, so that its host cannot report a renewal of its own making. */
+export const renewalHash = ({ certificate, trustAnchor }: Certification): string =>
+  createHash('sha256')
+    .update(parseCertificate(certificate).raw)
+    .update(parseCertificate(trustAnchor).raw)
+    .digest('hex');
+
+export const renewalIn = (hsm: X509Certificate): string | undefined => subjectOf(hsm).get('description');
+
+/** Returns when the first of the two certificates expires, in milliseconds since 1970. */
+export const expiryOf = ({ certificate, trustAnchor }: Certification): number =>
+  Math.min(...[certificate, trustAnchor].map((pem) => Date.parse(parseCertificate(pem).validTo)));
+
+/** The fingerprint of a certificate's key. That of a cluster's certificate names the family, also after a renewal. */
+export const keyFingerprintOf = (certificate: X509Certificate): string =>
+  identityFingerprint(spkiOf(certificate));
 
 /**
  * Whether `key` signed the last certificate, and each other one is signed by the next. Only cluster keys may sign,
@@ -76,6 +127,7 @@ export function requireClusterKey(
   if (pinned !== undefined && !clusterKeys.includes(pinned)) throw untrusted(NOT_PINNED);
 }
 export const NOT_PINNED = "the HSM's certificate is not under the pinned cluster key";
+export const EXPIRED_AND_UNKNOWN = `${NOT_VALID_NOW}, and its key is not pinned here`;
 
 /** Returns the certificates that the other end sent, in order, without verifying them. */
 export function peerChain(socket: TLSSocket): readonly X509Certificate[] {

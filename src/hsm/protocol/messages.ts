@@ -127,6 +127,14 @@ export const messages = {
     empty,
     struct({ clusterKey: text, notReached: list(text) }),
   ),
+  /** Takes PEM: a new certificate for the key and subject of the cluster's first one, and its CA, which may be another. */
+  renewCertificate: define(
+    18,
+    'admin',
+    'active',
+    struct({ certificate: text, trustAnchor: text }),
+    struct({ notReached: list(text) }),
+  ),
   /** `mode` indexes modes. */
   setMode: define(23, 'admin', 'active', struct({ mode: u8 }), empty),
   /** `answer` indexes tamperAnswers. */

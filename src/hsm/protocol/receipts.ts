@@ -8,6 +8,9 @@ import { bytes, FrameError, Reader, struct, text, Writer } from '../../wire/code
 import {
   certificateFingerprint,
   checkChain,
+  checkIssuer,
+  type HsmCertificate,
+  keyFingerprintOf,
   parseCertificate,
   parseChain,
   requireClusterKey,
@@ -93,7 +96,7 @@ export function encodeReceipt(receipt: SignedReceipt): Buffer {
 
 /**
  * Returns the statement if an HSM under the anchor signed it. `pinned`: the fingerprint of the certificate that the
- * cluster was initialized with, because the customer's CA could also certify other clusters. `clusterKey`: the
+ * cluster had at that time, because the customer's CA could also certify other clusters. `clusterKey`: the
  * fingerprint of the oldest cluster key that is trusted. Throws `untrusted`.
  */
 export function readReceipt(
@@ -102,16 +105,37 @@ export function readReceipt(
   pinned?: string,
   clusterKey?: string,
 ): Statement {
+  return readSigned(encoded, clusterKey, (chain, cluster, time) => {
+    if (pinned !== undefined && pinned !== certificateFingerprint(cluster))
+      throw untrusted(OF_ANOTHER_CLUSTER);
+    return checkChain(chain, cluster, anchor, time);
+  });
+}
+
+/**
+ * Like `readReceipt`, for a reader that knows the fingerprint of the `family`'s first key, and so needs no CA. It accepts
+ * receipts from before and after a renewal, and those made while the certificate was expired: that key has left too.
+ */
+export function readFamilyReceipt(encoded: Uint8Array, family: string, clusterKey?: string): Statement {
+  return readSigned(encoded, clusterKey, (chain, cluster) => {
+    if (keyFingerprintOf(cluster) !== family) throw untrusted(OF_ANOTHER_CLUSTER);
+    return checkIssuer(chain, cluster);
+  });
+}
+
+const OF_ANOTHER_CLUSTER = 'it does not chain to the certificate of the cluster';
+
+function readSigned(
+  encoded: Uint8Array,
+  clusterKey: string | undefined,
+  checkSigner: (chain: readonly X509Certificate[], cluster: X509Certificate, time: number) => HsmCertificate,
+): Statement {
   const { statement, certificate, clusterCertificate, signature } = decodeReceipt(encoded);
-  const cluster = parseCertificate(clusterCertificate);
-  if (pinned !== undefined && pinned !== certificateFingerprint(cluster))
-    throw untrusted('it does not chain to the certificate of the cluster');
-  const hsm = parseCertificate(certificate);
-  const chain = parseChain(certificate);
   const signed = Buffer.from(RECEIPT_PREFIX + statement);
-  if (!verify('sha256', signed, hsm.publicKey, signature)) throw untrusted('the signature is wrong');
+  if (!verify('sha256', signed, parseCertificate(certificate).publicKey, signature))
+    throw untrusted('the signature is wrong');
   const stated = JSON.parse(statement) as Statement;
-  const who = checkChain(chain, cluster, anchor, stated.time);
+  const who = checkSigner(parseChain(certificate), parseCertificate(clusterCertificate), stated.time);
   requireClusterKey(who, clusterKey);
   if (who.use !== 'active' || who.hsmId !== stated.hsmId || who.clusterId !== stated.clusterId)
     throw untrusted('the receipt was not signed by the HSM that it names');

@@ -6,6 +6,7 @@
 import type { AccountId, AccountRegion } from '../../core/ids.ts';
 import { accountRegionPrefix } from '../../core/ids.ts';
 import type { ClusterMode, Tag } from '../../core/shapes/cloudhsmv2.ts';
+import type { Certification } from '../../hsm/protocol/chain.ts';
 import type { Bootstrap } from '../../hsm/protocol/host-messages.ts';
 import type { Tampering } from '../../hsm/protocol/tampering.ts';
 import type { Mode } from '../../hsm/protocol/values.ts';
@@ -68,6 +69,8 @@ export interface Initialization {
   readonly trustAnchor: string;
   /** The fingerprint of the cluster key that activation made, if it made one. No receipt predates it. */
   readonly activationKey?: string;
+  /** The certificates that an administrator has installed since. The first ones still name the family. */
+  readonly renewal?: Certification;
 }
 
 export interface ClusterRecord extends AccountRegion {

@@ -2,10 +2,16 @@
 import type { AccountRegion } from '../../core/ids.ts';
 import type { Cluster } from '../../core/shapes/cloudhsmv2.ts';
 import type { HsmAddress } from '../../hsm/client/connection.ts';
-import { certificateFingerprint, identityFingerprint, parseCertificate } from '../../hsm/protocol/chain.ts';
+import {
+  type Certification,
+  certificateFingerprint,
+  identityFingerprint,
+  parseCertificate,
+} from '../../hsm/protocol/chain.ts';
 import type { HsmState, Mode } from '../../hsm/protocol/values.ts';
 import type { CloudHsm } from './cloudhsm.ts';
-import { clusterState, isUsable } from './cluster/describe.ts';
+import { certificationOf, firstKeyOf, hasExpired } from './cluster/certificates.ts';
+import { clusterState, isServing } from './cluster/describe.ts';
 import type { ClusterRecord, HsmRecord } from './cluster.ts';
 import { addressOf } from './rules/addresses.ts';
 
@@ -22,6 +28,9 @@ export interface HsmEntry {
   readonly identity: string;
   /** The fingerprint of the cluster key that its certificate must be under; undefined while that is not known. */
   readonly clusterKey?: string | undefined;
+  /** The certificates that it must have now; undefined before the cluster is initialized. */
+  readonly certification?: Certification | undefined;
+  readonly isExpired: boolean;
   /** Milliseconds since the epoch. */
   readonly created: number;
 }
@@ -30,11 +39,12 @@ export interface ClusterEntry extends AccountRegion {
   readonly id: string;
   readonly state: NonNullable<Cluster['State']>;
   readonly start: Mode;
-  /** PEM of the customer's CA; undefined before the cluster is initialized. */
+  /** PEM of the customer's present CA; undefined before the cluster is initialized. */
   readonly trustAnchor: string | undefined;
-  /** The certificate in PEM, and its SHA-256. All clusters of a family share it. */
+  /** The first certificate in PEM, its SHA-256, and that of its key. All clusters of a family share them. */
   readonly clusterCertificate: string | undefined;
   readonly clusterCertificateFingerprint: string | undefined;
+  readonly firstKey: string | undefined;
   /** The first cluster of the family. */
   readonly family: string;
   readonly hsms: readonly HsmEntry[];
@@ -76,9 +86,12 @@ export class ClusterDirectory {
       id,
       state: clusterState(cluster, this.#parts.host).State,
       start,
-      trustAnchor: initialized?.trustAnchor,
+      trustAnchor: initialized && certificationOf(initialized).trustAnchor,
       clusterCertificate: certificate,
       clusterCertificateFingerprint: certificate && certificateFingerprint(parseCertificate(certificate)),
+      get firstKey() {
+        return initialized && firstKeyOf(initialized);
+      },
       family,
       hsms: hsms.map((hsm) => this.#hsm(cluster, hsm)),
       lost: cluster.lost?.map((hsm) => hsm.id) ?? [],
@@ -93,7 +106,9 @@ export class ClusterDirectory {
       zone: hsm.zone,
       address: addressOf(cluster, hsm, this.#parts),
       state: host.state(hsm.id),
-      serves: isUsable(hsm, host),
+      serves: isServing(cluster, hsm, host),
+      certification: cluster.initialization && certificationOf(cluster.initialization),
+      isExpired: hasExpired(cluster),
       identity: identity.length === 0 ? '' : identityFingerprint(identity),
       clusterKey: cluster.clusterKeys?.[0] ?? cluster.initialization?.activationKey,
       created: hsm.created,

@@ -48,15 +48,27 @@ export const cloudHsmProblems: Problems<Awaited<ReturnType<typeof startCloudHsm>
         'Its cluster works as long as another HSM is active. `lockholm status` shows the cause and the command that fixes it.',
       detect: (_, inventory) => idsWhere(inventory?.hsms, ({ isFaulty }) => isFaulty),
     },
+    ClusterCertificateExpired: {
+      level: 'critical',
+      minutes: 0,
+      summary: 'The certificate of an HSM cluster, or of its CA, has expired, so its keys cannot be used.',
+      advice:
+        'No key is lost. Check the clock, then inform the tenant, whose administrator runs `lockholm hsm certificate renew`. ' +
+        'You cannot do that for them. Key stores resume automatically.',
+      detect: ({ clock }, inventory) => idsWhere(inventory?.clusters, ({ expires }) => expires < clock.now()),
+    },
     ClusterCertificateExpiring: {
       level: 'warning',
       minutes: 10,
       summary: 'The certificate of an HSM cluster, or of its CA, expires within 90 days.',
       advice:
-        'Inform the tenant now. After that date, clients and key stores refuse to connect to the cluster. ' +
-        'Its certificate cannot be replaced, so the tenant must re-encrypt its data under keys of a new cluster first.',
+        'Inform the tenant, whose administrator runs `lockholm hsm certificate renew`. ' +
+        'After that date, clients and key stores refuse the cluster until it is renewed.',
       detect: ({ clock }, inventory) =>
-        idsWhere(inventory?.clusters, ({ expires }) => expires - clock.now() < CERTIFICATE_NOTICE_MS),
+        idsWhere(
+          inventory?.clusters,
+          ({ expires }) => expires >= clock.now() && expires - clock.now() < CERTIFICATE_NOTICE_MS,
+        ),
     },
   },
 };

@@ -1,6 +1,7 @@
 /** The view of HSM clusters that custom key stores need. CloudHSM provides it. */
 import type { AccountRegion } from '../../core/ids.ts';
 import type { HsmAddress } from '../../hsm/client/connection.ts';
+import type { Certification } from '../../hsm/protocol/chain.ts';
 import type { HsmState } from '../../hsm/protocol/values.ts';
 
 export interface HsmMember {
@@ -14,15 +15,19 @@ export interface HsmMember {
   readonly state?: HsmState | undefined;
   /** The fingerprint of the cluster key that its certificate must be under, or undefined if unknown. */
   readonly clusterKey?: string | undefined;
+  /** The certificates that it must have now. If they are unknown, those in the row of the key store apply. */
+  readonly certification?: Certification | undefined;
+  /** Whether the certificate of its cluster, or of the CA, has expired. */
+  readonly isExpired?: boolean;
 }
 
 export interface HsmCluster {
   readonly id: string;
   /** The CloudHSM state. An active cluster is DEGRADED while none of its HSMs is serving. */
   readonly state: string;
-  /** PEM of the customer's CA; undefined before the cluster is initialized. */
+  /** PEM of the customer's present CA; undefined before the cluster is initialized. */
   readonly trustAnchor: string | undefined;
-  /** SHA-256, hexadecimal. Clusters that share a backup history have the same fingerprint. */
+  /** SHA-256 of the first certificate, hexadecimal. Clusters that share a backup history have the same fingerprint. */
   readonly clusterCertificateFingerprint: string | undefined;
   readonly hsms: readonly HsmMember[];
   /** The ids of HSMs that were deleted while their machine could not be reached. They still have their keys. */

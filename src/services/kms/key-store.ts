@@ -52,7 +52,7 @@ export interface KeyStoreRecord extends AccountRegion {
   readonly clusterId: string;
   /** The SHA-256 of the cluster certificate, hexadecimal. It is equal for clusters that share a backup history. */
   readonly clusterCertificate: string;
-  /** The customer's CA certificate in PEM, against which the HSMs are verified. */
+  /** The customer's CA certificate in PEM, as the store was created with it. A renewal of the cluster supersedes it. */
   readonly trustAnchor: string;
   readonly state: ConnectionStateType;
   /** Only while the state is FAILED. */

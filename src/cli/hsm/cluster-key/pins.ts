@@ -4,7 +4,7 @@
  */
 import { readdir, readFile } from 'node:fs/promises';
 import type { HsmPeer } from '../../../hsm/client/trust.ts';
-import { NOT_PINNED, untrusted } from '../../../hsm/protocol/chain.ts';
+import { EXPIRED_AND_UNKNOWN, NOT_PINNED, untrusted } from '../../../hsm/protocol/chain.ts';
 import { printNotice } from '../../output.ts';
 import { statePath, writePrivateFile } from '../../user-state.ts';
 import type { Selection } from '../selection.ts';
@@ -22,7 +22,8 @@ interface Pin {
 
 /**
  * Rejects with HsmError `untrusted` unless the HSM's certificate is from the key `given.clusterKey` or, without one, is
- * under the pinned keys. Then pins the key of an unlocked HSM. The first contact is trusted.
+ * under the pinned keys. Then pins the key of an unlocked HSM. The first contact is trusted only while
+ * the certificates are valid: afterwards, the CA's key may be in anybody's hands.
  */
 export async function checkPins(
   peer: HsmPeer,
@@ -37,16 +38,22 @@ export async function checkPins(
       ? isUnderPins(peer, pins, given.clusterId ?? lastThere)
       : given.clusterKey === shown;
   if (!isTrusted || !CLUSTER_ID.test(peer.clusterId)) throw untrusted(NOT_PINNED);
+  if (peer.isExpired && given.clusterKey === undefined && pinsOfFamily(peer, pins).length === 0)
+    throw untrusted(EXPIRED_AND_UNKNOWN);
   if (peer.locked) return;
   if (shown !== pins.get(peer.clusterId)?.key) await savePin(peer, shown);
   if (lastThere !== peer.clusterId) await save(addressFile, peer.clusterId);
 }
 
-function isUnderPins({ clusterId, clusterKeys }: HsmPeer, pins: ReadonlyMap<string, Pin>, expected = '') {
+const pinsOfFamily = ({ clusterKeys }: HsmPeer, pins: ReadonlyMap<string, Pin>): readonly Pin[] =>
+  [...pins.values()].filter(({ family }) => family === clusterKeys.at(-1));
+
+function isUnderPins(peer: HsmPeer, pins: ReadonlyMap<string, Pin>, expected = '') {
+  const { clusterId, clusterKeys } = peer;
   const isUnder = ({ key }: Pin): boolean => clusterKeys.includes(key);
   // Until it is activated, a cluster can be initialized again with another first key.
   const binding = [clusterId, expected].flatMap((id) => pins.get(id) ?? []).filter((p) => p.key !== p.family);
-  const related = [...pins.values()].filter(({ family }) => family === clusterKeys.at(-1));
+  const related = pinsOfFamily(peer, pins);
   return binding.every(isUnder) && (related.length === 0 || related.some(isUnder));
 }
 

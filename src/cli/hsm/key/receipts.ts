@@ -7,7 +7,6 @@ import { setAnswerAction } from '../answer.ts';
 import { writeOutput } from '../files.ts';
 import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
 import { readExport } from '../receipt/read.ts';
-import { readAnchor } from '../selection.ts';
 import { filterOption, findOne, type KeyFilter } from './key-filter.ts';
 
 interface Options extends LoginOptions {
@@ -22,12 +21,13 @@ export function registerReceipts(key: Command): void {
     .addOption(filterOption().makeOptionMandatory())
     .option('--folder <folder>', 'write each receipt into this folder, named by its hash', parsePath);
   setAnswerAction(addLoginOptions(command), async (options: Options) => {
-    const receipts = await withUserSession(options, async ({ connection }) => {
+    const { receipts, exports } = await withUserSession(options, async ({ connection }) => {
       const { handle } = await findOne(connection, options.filter);
-      return (await connection.call('listExports', { handle })).receipts.map((each) => Buffer.from(each));
+      const found = (await connection.call('listExports', { handle })).receipts.map((each) =>
+        Buffer.from(each),
+      );
+      return { receipts: found, exports: found.map((each) => readExport(each, connection.peer)) };
     });
-    const anchor = await readAnchor(options.trustAnchor);
-    const exports = receipts.map((receipt) => readExport(receipt, anchor));
     for (const receipt of options.folder === undefined ? [] : receipts) {
       const name = createHash('sha256').update(receipt).digest('hex').slice(0, 16);
       await writeOutput(join(options.folder ?? '', `${name}.receipt`), receipt);

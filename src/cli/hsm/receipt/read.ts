@@ -1,8 +1,14 @@
 /** Receipts, checked before anything in them is shown. */
 
+import type { HsmPeer } from '../../../hsm/client/trust.ts';
 import { certificateFingerprint, parseCertificate } from '../../../hsm/protocol/chain.ts';
 import { HsmError } from '../../../hsm/protocol/errors.ts';
-import { type ExportStatement, readReceipt, type Statement } from '../../../hsm/protocol/receipts.ts';
+import {
+  type ExportStatement,
+  readFamilyReceipt,
+  readReceipt,
+  type Statement,
+} from '../../../hsm/protocol/receipts.ts';
 import { Failure } from '../../failure.ts';
 
 /**
@@ -28,9 +34,9 @@ export function readVerifiedReceipt(
   }
 }
 
-/** Verifies an export receipt and returns its statement. Throws a Failure for any other kind of receipt. */
-export function readExport(receipt: Buffer, anchor: string): ExportStatement {
-  const statement = readVerifiedReceipt(receipt, anchor);
+/** Verifies an export receipt of the family of an authenticated HSM, whichever CA it had then. Throws HsmError or a Failure. */
+export function readExport(receipt: Buffer, { clusterKeys }: HsmPeer): ExportStatement {
+  const statement = readFamilyReceipt(receipt, clusterKeys.at(-1) ?? '');
   if (statement.type === 'export') return statement;
   throw new Failure(`This is a receipt of another kind: ${statement.type}.`);
 }

@@ -1,18 +1,17 @@
 /** The server learns a cluster's key through the hosts, not from the addresses at which HSMs can be impersonated. */
-import { checkChain, parseCertificate, parseChain, requireClusterKey } from '../../../hsm/protocol/chain.ts';
+import { checkIssuer, parseCertificate, parseChain, requireClusterKey } from '../../../hsm/protocol/chain.ts';
 import { HsmError } from '../../../hsm/protocol/errors.ts';
 import type { HsmStatus } from '../../../hsm-host/messages.ts';
 import type { ClusterRecord } from '../cluster.ts';
 
-/** Returns the keys in an HSM's certificates, newest first. None if they are invalid, or lack the activation's key. */
+/** Returns the keys in an HSM's certificates, newest first. None if they are of another family, or lack the activation's key. */
 export function reportedKeys(
   { initialization }: ClusterRecord,
   { certificate }: HsmStatus,
 ): readonly string[] {
-  const { clusterCertificate = '', trustAnchor = '', activationKey } = initialization ?? {};
+  const { clusterCertificate = '', activationKey } = initialization ?? {};
   try {
-    const [cluster, anchor] = [parseCertificate(clusterCertificate), parseCertificate(trustAnchor)];
-    const checked = checkChain(parseChain(certificate), cluster, anchor);
+    const checked = checkIssuer(parseChain(certificate), parseCertificate(clusterCertificate));
     requireClusterKey(checked, activationKey);
     return checked.clusterKeys;
   } catch (error) {

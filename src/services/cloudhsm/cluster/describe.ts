@@ -7,6 +7,7 @@ import { type ClusterRecord, type HsmRecord, membersOf } from '../cluster.ts';
 import { backupArn, networkId } from '../ids.ts';
 import { formatAddress } from '../rules/addresses.ts';
 import { MODE_TAG } from '../tags.ts';
+import { certificationOf, hasExpired } from './certificates.ts';
 import { hsmProblem } from './hsm-problem.ts';
 
 /** Returns the API's `Cluster`. Its VPC and security group ids are synthetic. */
@@ -66,20 +67,28 @@ function hsmState(
   return { State, ...(problem !== undefined && { StateMessage: problem }) };
 }
 
-/** Whether the HSM can be used now. */
+/** Whether the HSM can be used through its host now, such as for a backup. */
 export const isUsable = (hsm: HsmRecord, host: HsmHosts): boolean =>
   hsm.state === 'ACTIVE' && host.state(hsm.id) === 'active';
+
+/** Whether clients can use the HSM now. They also need valid certificates. */
+export const isServing = (cluster: ClusterRecord, hsm: HsmRecord, host: HsmHosts): boolean =>
+  isUsable(hsm, host) && !hasExpired(cluster);
 
 export const hasUsableHsm = ({ hsms }: ClusterRecord, host: HsmHosts): boolean =>
   hsms.some((hsm) => isUsable(hsm, host));
 
-/** Returns the stored state, or DEGRADED if an active cluster has HSMs but none is usable. */
+/** Returns the stored state, or DEGRADED if an active cluster has HSMs but none serves clients. */
 export function clusterState(
   cluster: ClusterRecord,
   host: HsmHosts,
 ): { readonly State: NonNullable<Cluster['State']>; readonly StateMessage?: string } {
   const members = membersOf(cluster);
-  if (cluster.state !== 'ACTIVE' || members.length === 0 || members.some((hsm) => isUsable(hsm, host)))
+  if (
+    cluster.state !== 'ACTIVE' ||
+    members.length === 0 ||
+    members.some((hsm) => isServing(cluster, hsm, host))
+  )
     return { State: cluster.state };
   const problem = members.map((hsm) => hsmProblem(cluster, hsm, host)).find((each) => each !== undefined);
   // A cluster is not degraded while its first HSM is being created.
@@ -92,7 +101,8 @@ function certificatesOf(cluster: ClusterRecord, initialized: boolean, host: HsmH
   const issued = cluster.hsms.map(({ id }) => host.status(id)?.certificate ?? '').find((pem) => pem !== '');
   return {
     ...(!initialized && cluster.csr !== undefined && { ClusterCsr: cluster.csr }),
-    ...(initialized && { ClusterCertificate: cluster.initialization?.clusterCertificate }),
+    ...(initialized &&
+      cluster.initialization && { ClusterCertificate: certificationOf(cluster.initialization).certificate }),
     ...(issued !== undefined && { HsmCertificate: issued }),
   };
 }

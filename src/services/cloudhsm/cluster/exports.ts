@@ -3,15 +3,15 @@
  * came from outside. `exportsOf` (services/kms/export-receipts.ts) then finds every export of a key material.
  */
 
-import { certificateFingerprint, parseCertificate } from '../../../hsm/protocol/chain.ts';
 import { HsmError } from '../../../hsm/protocol/errors.ts';
-import { readReceipt } from '../../../hsm/protocol/receipts.ts';
+import { readFamilyReceipt } from '../../../hsm/protocol/receipts.ts';
 import { type HsmState, keyOrigins } from '../../../hsm/protocol/values.ts';
 import type { HostReply } from '../../../hsm-host/client.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { type Export, findExport, recordExport, recordUnwrapped } from '../../kms/index.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { type ClusterRecord, putCluster, putHsm, type StoredCluster } from '../cluster.ts';
+import { firstKeyOf } from './certificates.ts';
 import { eventOf } from './progress.ts';
 
 /**
@@ -111,11 +111,10 @@ async function recordUnwrappedKeys(hsmId: string, cluster: ClusterRecord, parts:
 
 /** Returns a function that verifies an export receipt of this cluster, or throws HsmError `untrusted`. */
 function receiptReader({ initialization }: ClusterRecord): (receipt: Uint8Array) => Export {
-  const { clusterCertificate = '', trustAnchor = '', activationKey } = initialization ?? {};
-  const anchor = parseCertificate(trustAnchor);
-  const pinned = certificateFingerprint(parseCertificate(clusterCertificate));
+  if (initialization === undefined) throw new HsmError('untrusted', 'the cluster has no certificate');
+  const family = firstKeyOf(initialization);
   return (receipt) => {
-    const statement = readReceipt(receipt, anchor, pinned, activationKey);
+    const statement = readFamilyReceipt(receipt, family, initialization.activationKey);
     if (statement.type !== 'export') throw new HsmError('untrusted', 'the receipt is not an export receipt');
     const { clusterId, hsmId, lineage, time, wrapped, wrappingKey, handle, origin } = statement;
     const under = wrappingKey === undefined ? {} : { publicKeyHash: wrappingKey };

@@ -1,9 +1,10 @@
-/** Returns the command that `lockholm status` suggests to unlock, approve or delete an HSM, if any. */
-import { addressText, unlockCommand } from '../../../hsm/client/address.ts';
+/** Returns the command that `lockholm status` suggests to unlock, approve, renew or delete an HSM, if any. */
+import { addressText, RENEW_COMMAND, unlockCommand } from '../../../hsm/client/address.ts';
 import { identityFingerprint } from '../../../hsm/protocol/chain.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import type { ClusterRecord, HsmRecord } from '../cluster.ts';
 import { addressOf } from '../rules/addresses.ts';
+import { hasExpired } from './certificates.ts';
 import { isUsable } from './describe.ts';
 
 export function hsmCommand(cluster: ClusterRecord, hsm: HsmRecord, parts: CloudHsm): string | undefined {
@@ -22,6 +23,8 @@ export function hsmCommand(cluster: ClusterRecord, hsm: HsmRecord, parts: CloudH
       const at = addressText(addressOf(cluster, member, parts));
       return `lockholm hsm member approve ${hsm.id} --joining ${addressText(address)} --hsm ${at}`;
     }
+    case 'active':
+      return hasExpired(cluster) ? `${RENEW_COMMAND} --hsm ${addressText(address)}` : undefined;
     case 'zeroized':
       return `aws cloudhsmv2 delete-hsm --cluster-id ${cluster.id} --hsm-id ${hsm.id} --region ${cluster.region}`;
     default:

@@ -1,9 +1,11 @@
 /** Why an HSM cannot be used, and what to do: the StateMessage of the API, at most 300 characters. */
+import { RENEW_COMMAND } from '../../../hsm/client/address.ts';
 import type { HsmState } from '../../../hsm/protocol/values.ts';
 import type { HsmHosts } from '../../../hsm-host/hosts.ts';
 import type { ClusterRecord, HsmRecord } from '../cluster.ts';
 import { formatAddress } from '../rules/addresses.ts';
 import { machineProblem } from '../rules/machine.ts';
+import { expiryOfCluster, hasExpired } from './certificates.ts';
 
 const MAX_LENGTH = 300;
 
@@ -34,6 +36,8 @@ export function hsmProblem(cluster: ClusterRecord, hsm: HsmRecord, host: HsmHost
   if (status?.deviceProblem) return shortened(status.deviceProblem);
   const state = host.state(hsm.id);
   if (status === undefined || state === undefined) return 'The HSM is being started.';
+  if (state === 'active' && hasExpired(cluster))
+    return `The certificate of the cluster or of its CA expired at ${new Date(expiryOfCluster(cluster)).toISOString()}, so clients refuse the HSM. No key is lost. An administrator renews it: ${RENEW_COMMAND}`;
   // A peer that is down has a problem of its own.
   const cutOff = status.unreached.find(
     (id) => cluster.hsms.some((each) => each.id === id) && host.state(id) === 'active',

@@ -18,6 +18,7 @@ import {
 } from '../cluster.ts';
 import type { ClusterEvent, ClusterEventName } from '../events.ts';
 import { clusterArn } from '../ids.ts';
+import { followRenewal } from './certificates.ts';
 import { activatedKeys, isSuccession, reportedKeys } from './cluster-keys.ts';
 import { createBackupWithJob, scheduleFirstBackup } from './new-backup.ts';
 import { tamperingOf } from './tampering.ts';
@@ -89,6 +90,12 @@ function stepOf(
     // Clients would refuse an HSM that is restored with the former key.
     const backup = cluster.clusterKeys ? createBackupWithJob(cluster, parts.clock.now(), parts) : {};
     return change('UpdateCluster', { clusterKeys }, backup);
+  }
+  const initialization = hsm.state === 'ACTIVE' ? followRenewal(cluster, active) : undefined;
+  if (initialization !== undefined) {
+    // An HSM that is restored from an earlier backup would need the renewal again.
+    const backup = createBackupWithJob({ ...cluster, initialization }, parts.clock.now(), parts);
+    return change('UpdateCluster', { initialization }, backup);
   }
   const start = modes[status.mode];
   if (state === 'active' && start !== undefined && start !== cluster.start)

@@ -1,8 +1,7 @@
 import { ServiceError } from '../../../core/errors.ts';
 import { type AccountId, assertDefined, parseAccountId } from '../../../core/ids.ts';
-import { certificateFingerprint, parseCertificate } from '../../../hsm/protocol/chain.ts';
 import { HsmError } from '../../../hsm/protocol/errors.ts';
-import { decodeReceipt, type ExportStatement, readReceipt } from '../../../hsm/protocol/receipts.ts';
+import { decodeReceipt, type ExportStatement, readFamilyReceipt } from '../../../hsm/protocol/receipts.ts';
 import { getAccount } from '../../../platform/auth/accounts.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { noSuchAccount } from '../../../platform/service/operator/not-found.ts';
@@ -15,6 +14,7 @@ import {
   type ValueOf,
 } from '../../../platform/service/operator/shapes.ts';
 import { type ExportReceipt, recordExportReceipt } from '../../kms/index.ts';
+import { firstKeyOf } from '../cluster/certificates.ts';
 import type { ClusterRecord } from '../cluster.ts';
 import type { Clusters } from '../clusters.ts';
 
@@ -108,9 +108,8 @@ async function verifyReceipt(
 ): Promise<VerifiedReceipt> {
   try {
     const cluster = await clusterOf(encoded, clusters);
-    const { trustAnchor, clusterCertificate, activationKey } = certificatesOf(cluster);
-    const pinned = certificateFingerprint(parseCertificate(clusterCertificate));
-    const statement = readReceipt(encoded, parseCertificate(trustAnchor), pinned, activationKey);
+    const initialization = certificatesOf(cluster);
+    const statement = readFamilyReceipt(encoded, firstKeyOf(initialization), initialization.activationKey);
     if (statement.type !== 'export')
       throw invalid(
         `This receipt is of another kind (${statement.type}): only export receipts can be added.`,

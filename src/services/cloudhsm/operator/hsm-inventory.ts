@@ -1,9 +1,10 @@
 /** The HSMs of all accounts, for monitoring. Unlike the status, it calls no HSM and reads no keys. */
-import { parseCertificate } from '../../../hsm/protocol/chain.ts';
+
 import type { CloudHsm } from '../cloudhsm.ts';
+import { expiryOfCluster } from '../cluster/certificates.ts';
 import { isUsable } from '../cluster/describe.ts';
 import { hsmProblem } from '../cluster/hsm-problem.ts';
-import { type ClusterRecord, type Initialization, membersOf } from '../cluster.ts';
+import { type ClusterRecord, membersOf } from '../cluster.ts';
 
 export const deviceStates = ['usable', 'unusable', 'unknown'] as const;
 
@@ -29,9 +30,9 @@ export async function hsmInventory({ clusters, host }: CloudHsm): Promise<HsmInv
     devices: all
       .filter(({ device, state }) => device !== undefined && state === 'ACTIVE')
       .map((cluster) => ({ id: `${cluster.device} of ${cluster.id}`, state: deviceState(cluster, host) })),
-    clusters: all.flatMap(({ id, state, initialization }) =>
-      state === 'ACTIVE' && initialization !== undefined ? [{ id, expires: expiryOf(initialization) }] : [],
-    ),
+    clusters: all
+      .filter(({ state }) => state === 'ACTIVE')
+      .map((cluster) => ({ id: cluster.id, expires: expiryOfCluster(cluster) })),
   };
 }
 
@@ -40,6 +41,3 @@ function deviceState({ hsms }: ClusterRecord, host: CloudHsm['host']): (typeof d
   if (active.length === 0) return 'unknown';
   return active.some(({ id }) => host.status(id)?.deviceProblem) ? 'unusable' : 'usable';
 }
-
-const expiryOf = ({ clusterCertificate, trustAnchor }: Initialization): number =>
-  Math.min(...[clusterCertificate, trustAnchor].map((pem) => Date.parse(parseCertificate(pem).validTo)));

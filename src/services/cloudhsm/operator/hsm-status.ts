@@ -1,10 +1,11 @@
 /** The state of HSM clusters and custom key stores for `lockholm status`, with advice on each problem. */
 
-import { addressText } from '../../../hsm/client/address.ts';
+import { addressText, RENEW_COMMAND } from '../../../hsm/client/address.ts';
 import { flag, listOf, structure, text, type ValueOf } from '../../../platform/service/operator/shapes.ts';
 import type { ExternalStoreRecord, KeyStoreRecord, KeyStores } from '../../kms/index.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
-import { clusterState, isUsable } from '../cluster/describe.ts';
+import { hasExpired } from '../cluster/certificates.ts';
+import { clusterState, isServing } from '../cluster/describe.ts';
 import { hsmCommand } from '../cluster/hsm-command.ts';
 import { hsmProblem } from '../cluster/hsm-problem.ts';
 import type { ClusterRecord, HsmRecord } from '../cluster.ts';
@@ -109,7 +110,7 @@ function shownHsm(of: ClusterRecord, each: HsmRecord, parts: CloudHsm): ShownHsm
 
 function shownKeyStore(store: KeyStoreRecord, of: ClusterRecord | undefined, parts: CloudHsm): ShownKeyStore {
   const isServed =
-    of?.hsms.some((each) => isUsable(each, parts.host) && !parts.host.status(each.id)?.deviceProblem) ??
+    of?.hsms.some((each) => isServing(of, each, parts.host) && !parts.host.status(each.id)?.deviceProblem) ??
     false;
   return {
     CustomKeyStoreId: store.id,
@@ -117,7 +118,8 @@ function shownKeyStore(store: KeyStoreRecord, of: ClusterRecord | undefined, par
     AccountId: store.account,
     Region: store.region,
     ClusterId: store.clusterId,
-    ConnectionState: store.state,
+    ConnectionState:
+      store.state === 'CONNECTED' && of !== undefined && hasExpired(of) ? 'FAILED' : store.state,
     Usable: store.state === 'CONNECTED' && isServed,
     ...storeAdvice(store, of, isServed, parts),
   };
@@ -149,6 +151,12 @@ function storeAdvice(
   isServed: boolean,
   parts: CloudHsm,
 ): Advice {
+  if (state !== 'DISCONNECTED' && of !== undefined && hasExpired(of))
+    return {
+      Problem:
+        'The certificate of its cluster has expired, so its keys cannot be used until that is renewed.',
+      Command: `${RENEW_COMMAND} --cluster-id ${of.id}`,
+    };
   if (state === 'FAILED')
     return {
       Problem: `Its keys cannot be used: ${error}. Disconnect it, follow docs/use/custom-key-store.md for that error code, and connect it.`,

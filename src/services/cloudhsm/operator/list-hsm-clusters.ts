@@ -23,11 +23,11 @@ const cluster = structure(
     Region: text,
     State: text,
     Start: text,
-    /** SHA-256 of the certificate, hexadecimal; absent before the cluster is initialized. */
-    ClusterCertificate: text,
+    /** SHA-256 of the key in its certificate, hexadecimal; absent before the cluster is initialized. */
+    FirstKey: text,
     Hsms: listOf(hsm),
   },
-  ['ClusterCertificate'],
+  ['FirstKey'],
 );
 
 const output = structure({ Clusters: listOf(cluster) });
@@ -46,21 +46,13 @@ export const listHsmClusters = (clusters: Pick<ClusterDirectory, 'everywhere'>) 
     },
   });
 
-const shown = ({
-  id,
-  account,
-  region,
-  state,
-  start,
-  clusterCertificateFingerprint: fingerprint,
-  hsms,
-}: ClusterEntry) => ({
+const shown = ({ id, account, region, state, start, firstKey, hsms }: ClusterEntry) => ({
   ClusterId: id,
   AccountId: account,
   Region: region,
   State: state,
   Start: start,
-  ...(fingerprint !== undefined && { ClusterCertificate: fingerprint }),
+  ...(firstKey !== undefined && { FirstKey: firstKey }),
   Hsms: hsms.map((each) => ({
     HsmId: each.id,
     Address: each.address.host,

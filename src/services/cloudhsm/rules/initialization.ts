@@ -6,12 +6,9 @@ import { createPublicKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { CertificationRequest } from '@peculiar/asn1-csr';
 import { AsnParser, AsnSerializer } from '@peculiar/asn1-schema';
 import type { InitializeClusterRequest } from '../../../core/shapes/cloudhsmv2.ts';
-import { isIssuedBy, isOfCluster, isValid } from '../../../hsm/protocol/chain.ts';
+import { isIssuedBy, isOfCluster, isValid, MAX_PEM_LENGTH } from '../../../hsm/protocol/chain.ts';
 import type { Initialization } from '../cluster.ts';
 import { invalidRequest } from '../errors.ts';
-
-/** "SignedCert", "TrustAnchor": at most 5,000 characters, whatever the shape allows. */
-const MAX_PEM_LENGTH = 5000;
 
 /** Validates both certificates against the signing request. Throws CloudHsmInvalidRequestException with the reason. */
 export function initializationOf(

@@ -1,8 +1,10 @@
 import type { CustomKeyStoresListEntry } from '../../../core/shapes/kms.ts';
 import { storeNotFound, validationError } from '../errors.ts';
 import { onAccount } from '../handler.ts';
+import type { HsmClusters } from '../hsm-clusters.ts';
 import type { AnyKeyStore } from '../key-store.ts';
 import { listingIn, pageOf } from '../responses/paging.ts';
+import { isSameCertificate } from '../rules/key-stores.ts';
 
 /** KMS API reference, "DescribeCustomKeyStores": all stores of the account and Region, or the one that is named. */
 export const describeCustomKeyStores = onAccount('DescribeCustomKeyStores', {
@@ -25,9 +27,22 @@ export const describeCustomKeyStores = onAccount('DescribeCustomKeyStores', {
       { default: 1000, max: 1000 },
       (store) => store.id,
     );
-    return { CustomKeyStores: items.map(keyStoreListEntry), ...rest };
+    const present = await Promise.all(items.map((store) => withCertificates(store, kms.clusters)));
+    return { CustomKeyStores: present.map(keyStoreListEntry), ...rest };
   },
 });
+
+/** Adds what the row does not follow: the cluster's present CA, and an expiry, which a renewal ends without a new connect. */
+async function withCertificates(store: AnyKeyStore, clusters: HsmClusters): Promise<AnyKeyStore> {
+  if (store.type !== 'AWS_CLOUDHSM') return store;
+  const { trustAnchor, hsms = [] } = (await clusters.find(store, store.clusterId)) ?? {};
+  const hasFailed = store.state === 'CONNECTED' && hsms.some(({ isExpired }) => isExpired);
+  return {
+    ...store,
+    ...(trustAnchor !== undefined && !isSameCertificate(trustAnchor, store.trustAnchor) && { trustAnchor }),
+    ...(hasFailed && { state: 'FAILED', error: 'INSUFFICIENT_CLOUDHSM_HSMS' }),
+  };
+}
 
 /** A custom key store as DescribeCustomKeyStores returns it. */
 const keyStoreListEntry = (store: AnyKeyStore): CustomKeyStoresListEntry => ({

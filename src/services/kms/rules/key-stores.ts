@@ -124,13 +124,17 @@ async function findConnectable(store: KeyStoreRecord, clusters: HsmClusters): Pr
   return cluster;
 }
 
-/** Throws IncorrectTrustAnchorException unless `given` is the cluster's CA certificate, compared in DER. */
+/** Throws IncorrectTrustAnchorException unless `given` is the cluster's CA certificate. */
 export function requireTrustAnchor(given: string, { id, trustAnchor }: ActiveCluster): void {
-  const [shown, known] = [certificate(given), certificate(trustAnchor)];
-  if (shown === undefined || known === undefined || !shown.raw.equals(known.raw))
+  if (!isSameCertificate(given, trustAnchor))
     throw incorrectTrustAnchor(
-      `The trust anchor certificate in the request is not the one that the cluster ${id} was initialized with.`,
+      `The trust anchor certificate in the request is not the one that the cluster ${id} was initialized or last renewed with.`,
     );
+}
+
+export function isSameCertificate(one: string, other: string): boolean {
+  const [a, b] = [certificate(one), certificate(other)];
+  return a !== undefined && b !== undefined && a.raw.equals(b.raw);
 }
 
 function certificate(pem: string): X509Certificate | undefined {

@@ -2,6 +2,8 @@
  * Makes the HSMs discard the password of `kmsuser`. An HSM that was not connected with the others may still accept
  * it, so each of those is asked directly, and Lockholm keeps the password until all have answered.
  */
+
+import type { HsmPeer } from '../../../../hsm/client/trust.ts';
 import { HsmError } from '../../../../hsm/protocol/errors.ts';
 import type { PasswordStatement } from '../../../../hsm/protocol/receipts.ts';
 import type { HsmMember } from '../../hsm-clusters.ts';
@@ -14,7 +16,7 @@ import type { StoreParts } from './stores.ts';
 
 /** Has the HSM discard the password, and returns the credential with the verified receipt. Closes the connection. */
 export async function discardPasswordAt(login: Login, store: KeyStoreRecord): Promise<DiscardedCredential> {
-  const { receipt, time, notReached } = await discard(login, store);
+  const { receipt, time, notReached } = await discard(login);
   const state = notReached.length === 0 ? 'discarded' : 'unheard';
   return { state, since: store.credential.since, receipt, time, notReached };
 }
@@ -46,7 +48,7 @@ async function askMember(
 ): Promise<Discarded | 'refuses' | 'no-answer'> {
   try {
     const { login } = await logInTo(hsm, store, passwords, false);
-    return await discard(login, store);
+    return await discard(login);
   } catch (error) {
     if (!(error instanceof HsmError)) throw error;
     return isRefusal(error) ? 'refuses' : 'no-answer';
@@ -60,10 +62,10 @@ interface Discarded {
   readonly notReached: readonly string[];
 }
 
-async function discard({ connection }: Login, store: KeyStoreRecord): Promise<Discarded> {
+async function discard({ connection }: Login): Promise<Discarded> {
   try {
     const { receipt } = await connection.call('discardPassword', {});
-    const { time, notReached } = statement(receipt, store);
+    const { time, notReached } = statement(receipt, connection.peer);
     return { receipt: Buffer.from(receipt).toString('base64'), time, notReached };
   } finally {
     connection.close();
@@ -71,8 +73,8 @@ async function discard({ connection }: Login, store: KeyStoreRecord): Promise<Di
 }
 
 /** Throws HsmError `untrusted` if the receipt is about something else. */
-function statement(receipt: Uint8Array, store: KeyStoreRecord): PasswordStatement {
-  const passwordStatement = readStoreReceipt(receipt, store);
+function statement(receipt: Uint8Array, peer: HsmPeer): PasswordStatement {
+  const passwordStatement = readStoreReceipt(receipt, peer);
   if (
     passwordStatement.type !== 'password' ||
     !passwordStatement.discarded ||

@@ -22,8 +22,11 @@ export async function eraseKey(
     const pool = await connections.pool(store);
     // A receipt names only the present members.
     const holders = await pool.holders();
-    const { receipt } = await pool.run(({ connection }) => connection.call('deleteKey', { handle }));
-    const statement = readStoreReceipt(receipt, pool.trusted);
+    const { receipt, peer } = await pool.run(async ({ connection }) => ({
+      ...(await connection.call('deleteKey', { handle })),
+      peer: connection.peer,
+    }));
+    const statement = readStoreReceipt(receipt, peer);
     const everywhere =
       statement.type === 'deletion' &&
       statement.handle === handle &&

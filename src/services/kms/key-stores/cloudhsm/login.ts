@@ -1,5 +1,7 @@
 /** Logs in to one HSM as `kmsuser`, after the HSM has proved that it is unlocked and in the store's cluster. */
+import { RENEW_COMMAND } from '../../../../hsm/client/address.ts';
 import { HsmConnection } from '../../../../hsm/client/connection.ts';
+import { certificateFingerprint, NOT_VALID_NOW, parseCertificate } from '../../../../hsm/protocol/chain.ts';
 import { HsmError } from '../../../../hsm/protocol/errors.ts';
 import { userRoles } from '../../../../hsm/protocol/values.ts';
 import type { HsmMember } from '../../hsm-clusters.ts';
@@ -19,24 +21,37 @@ const DEADLINE_MS = 4_000;
 
 /**
  * Connects to an HSM and verifies its identity. Rejects with HsmError `unavailable` or `untrusted`, or `state` if the
- * HSM is locked.
+ * HSM is locked or its certificate has expired.
  */
 export async function connectToHsm(
-  { address, clusterKey }: HsmMember,
+  { address, clusterKey, certification }: HsmMember,
   { clusterId, clusterCertificate, trustAnchor }: Trusted,
   closed?: () => void,
 ): Promise<HsmConnection> {
-  // Accept a locked HSM here, to distinguish it from one of another cluster. Nothing is sent to it.
-  const trust = { anchor: trustAnchor, clusterCertificate, clusterKey, clusterId, allowLocked: true };
+  const trust = {
+    anchor: certification?.trustAnchor ?? trustAnchor,
+    clusterCertificate: certification
+      ? certificateFingerprint(parseCertificate(certification.certificate))
+      : clusterCertificate,
+    clusterKey,
+    clusterId,
+    // Accept a locked or expired HSM here, to distinguish it from one of another cluster. Nothing is sent to it.
+    allowLocked: true,
+    allowExpired: true,
+  };
   const connection = await HsmConnection.connect({
     address,
     trust,
     deadlineMs: DEADLINE_MS,
     ...(closed !== undefined && { closed }),
   });
-  if (!connection.peer.locked) return connection;
+  const { locked, isExpired } = connection.peer;
+  if (!locked && !isExpired) return connection;
   connection.close();
-  throw new HsmError('state', 'the HSM is locked');
+  throw new HsmError(
+    'state',
+    locked ? 'the HSM is locked' : `${NOT_VALID_NOW}. To renew it: ${RENEW_COMMAND}`,
+  );
 }
 
 /** Logs in as `kmsuser`. With `alone`, fails if another client is logged in as that user. Rejects with HsmError. */

@@ -10,7 +10,7 @@ import { HsmError, type HsmErrorCode } from '../../../../hsm/protocol/errors.ts'
 import type { HsmClusters, HsmMember } from '../../hsm-clusters.ts';
 import type { KeyStoreRecord } from '../../key-store.ts';
 import { isRefusal, NotConnected } from './failures.ts';
-import type { Login, Trusted } from './login.ts';
+import type { Login } from './login.ts';
 import { Member } from './member.ts';
 
 export type Warn = (event: string, facts: Readonly<Record<string, unknown>>) => void;
@@ -60,10 +60,6 @@ export class StorePool {
   }
 
   get store(): KeyStoreRecord {
-    return this.#parts.store;
-  }
-
-  get trusted(): Trusted {
     return this.#parts.store;
   }
 
@@ -170,9 +166,7 @@ export class StorePool {
     this.#locked = hsms.filter(({ state }) => state === 'locked').map(({ address }) => address);
     const present = new Map(hsms.map((hsm) => [hsm.id, hsm]));
     for (const [id, member] of this.#members) {
-      const { address, clusterKey } = present.get(id) ?? {};
-      const { host, port } = member.hsm.address;
-      if (address?.host === host && address.port === port && clusterKey === member.hsm.clusterKey) continue;
+      if (isUnchanged(member.hsm, present.get(id))) continue;
       member.close();
       this.#members.delete(id);
       this.#updateLogins();
@@ -205,6 +199,15 @@ export class StorePool {
     return failures.every((each) => each instanceof HsmError) ? failures.find(isRefusal) : undefined;
   }
 }
+
+/** Whether a connection to the HSM may stay. It ends at the expiry, so that the outage does not wait for a restart. */
+const isUnchanged = (was: HsmMember, is: HsmMember | undefined): boolean =>
+  is?.address.host === was.address.host &&
+  is.address.port === was.address.port &&
+  is.clusterKey === was.clusterKey &&
+  is.isExpired === was.isExpired &&
+  is.certification?.certificate === was.certification?.certificate &&
+  is.certification?.trustAnchor === was.certification?.trustAnchor;
 
 /**
  * Creates an error that explains how to unlock the HSMs. It reaches the KMS caller, as the tenant has the unlock code.

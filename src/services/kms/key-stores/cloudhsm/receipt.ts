@@ -1,17 +1,14 @@
 /**
- * Verifies receipts of the HSMs of a key store. They must chain to the certificate of its cluster, because the
- * customer's CA may have signed others.
+ * Verifies receipts of the HSMs of a key store. They must chain to the key in the certificate of its cluster, because
+ * the customer's CA may have signed others.
  */
-import { parseCertificate, untrusted } from '../../../../hsm/protocol/chain.ts';
-import { readReceipt, type Statement } from '../../../../hsm/protocol/receipts.ts';
-import type { Trusted } from './login.ts';
+import type { HsmPeer } from '../../../../hsm/client/trust.ts';
+import { untrusted } from '../../../../hsm/protocol/chain.ts';
+import { readFamilyReceipt, type Statement } from '../../../../hsm/protocol/receipts.ts';
 
-/** Verifies a receipt and returns its statement. Throws HsmError `untrusted`. */
-export function readStoreReceipt(
-  receipt: Uint8Array,
-  { clusterId, clusterCertificate, trustAnchor }: Trusted,
-): Statement {
-  const statement = readReceipt(receipt, parseCertificate(trustAnchor), clusterCertificate);
+/** Verifies a receipt from an HSM that `connectToHsm` has authenticated. Throws HsmError `untrusted`. */
+export function readStoreReceipt(receipt: Uint8Array, { clusterId, clusterKeys }: HsmPeer): Statement {
+  const statement = readFamilyReceipt(receipt, clusterKeys.at(-1) ?? '');
   if (statement.clusterId !== clusterId)
     throw untrusted(`the receipt is from cluster ${statement.clusterId}`);
   return statement;

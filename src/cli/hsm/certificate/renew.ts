@@ -1,0 +1,88 @@
+import { type Command, Option } from 'commander';
+import type { HsmPeer } from '../../../hsm/client/trust.ts';
+import { type Certification, expiryOf } from '../../../hsm/protocol/chain.ts';
+import { EXIT_USAGE, Failure } from '../../failure.ts';
+import { parsePath } from '../../path-argument.ts';
+import { setAnswerAction } from '../answer.ts';
+import { replaceSavedAnchor } from '../cluster-profile.ts';
+import { readInput, writeNewFile } from '../files.ts';
+import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
+import { readAnchor } from '../selection.ts';
+
+interface Options extends LoginOptions {
+  readonly signedCert?: string;
+  readonly newTrustAnchor?: string;
+  readonly createCa?: string;
+}
+
+/** docs/decisions/cluster-key.md says who proves what. */
+export function registerRenew(certificate: Command): void {
+  const command = certificate
+    .command('renew')
+    .description(
+      'replace the cluster’s certificate or its CA, before or after they expire, with all HSMs active',
+    )
+    .option(
+      '--signed-cert <file>',
+      'the certificate of `certificate show`, signed again by your CA',
+      parsePath,
+    )
+    .option('--new-trust-anchor <file>', 'the certificate of that CA, if it has changed', parsePath)
+    .addOption(
+      new Option(
+        '--create-ca <file>',
+        'instead, sign with a new CA that never expires; keep only its certificate, in this file',
+      )
+        .argParser(parsePath)
+        .conflicts(['signedCert', 'newTrustAnchor']),
+    );
+  setAnswerAction(addLoginOptions(command), async (options: Options) => {
+    const former = await readAnchor(options.trustAnchor);
+    const certify = await certifierOf(options, former);
+    return withUserSession({ ...options, allowExpired: true }, async ({ connection }) => {
+      const renewal = await certify(connection.peer);
+      const { notReached } = await connection.call('renewCertificate', renewal);
+      const expires = new Date(expiryOf(renewal)).toISOString();
+      const lines = [`The cluster is certified until ${expires}. Key stores follow automatically.`];
+      if (renewal.trustAnchor !== former) {
+        await replaceSavedAnchor(connection.peer.clusterId, former, renewal.trustAnchor);
+        lines.push(
+          `Give other clients ${options.createCa ?? options.newTrustAnchor} as their trust anchor. ` +
+            'Keep the former one for earlier receipts and backups.',
+        );
+      }
+      lines.push(
+        ...notReached.map(
+          (id) => `${id} was not reached. It keeps the former certificate until it reconnects.`,
+        ),
+      );
+      return { data: { expires, 'not-reached': notReached }, text: lines.join('\n') };
+    });
+  });
+}
+
+async function certifierOf(
+  { signedCert, newTrustAnchor, createCa }: Options,
+  former: string,
+): Promise<(peer: HsmPeer) => Promise<Certification>> {
+  if (createCa !== undefined) return (peer) => certifyWithNewCa(peer, createCa);
+  if (signedCert === undefined)
+    throw new Failure(
+      'Pass --signed-cert FILE from your CA, or --create-ca FILE to make a new CA.',
+      EXIT_USAGE,
+    );
+  const certificate = (await readInput(signedCert)).toString();
+  const trustAnchor = newTrustAnchor === undefined ? former : await readAnchor(newTrustAnchor);
+  return async () => ({ certificate, trustAnchor });
+}
+
+/** The file is complete before the HSMs get the CA, because no client could connect without it. */
+async function certifyWithNewCa(
+  { clusterId, clusterCertificate }: HsmPeer,
+  path: string,
+): Promise<Certification> {
+  const { recertifyCluster } = await import('../../../hsm/client/one-time-ca.ts');
+  const { anchor, certificate } = recertifyCluster(clusterId, clusterCertificate);
+  await writeNewFile(path, (write) => write(anchor));
+  return { certificate, trustAnchor: anchor };
+}

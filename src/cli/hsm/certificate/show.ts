@@ -1,0 +1,17 @@
+import type { Command } from 'commander';
+import { setAnswerAction } from '../answer.ts';
+import { withAnyHsm } from '../connect.ts';
+import { addHsmOptions, type Selection } from '../selection.ts';
+
+/** The certificate comes from an authenticated HSM, so that the server cannot have the CA sign a key of its own. */
+export function registerShow(certificate: Command): void {
+  const command = certificate
+    .command('show')
+    .description('print the cluster’s certificate in PEM, for your CA to sign again; it may have expired');
+  setAnswerAction(addHsmOptions(command), (options: Selection) =>
+    withAnyHsm({ ...options, allowExpired: true }, async ({ connection: { peer } }) => ({
+      data: { certificate: peer.clusterCertificate },
+      text: peer.clusterCertificate.trimEnd(),
+    })),
+  );
+}
