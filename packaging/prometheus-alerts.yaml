@@ -187,6 +187,16 @@ groups:
           summary: An attached volume could not be opened again after a restart.
           description: Look for `cannot be served` in the log. Usually its KMS key is disabled, its key store is disconnected or
             its grant was revoked. The tenant corrects that or detaches the volume; the server retries every minute.
+      - alert: LockholmCertificateExpired
+        expr: lockholm_problem{kind="CertificateExpired"} == 1
+        for: 0m
+        labels:
+          severity: critical
+        annotations:
+          summary: A certificate or CA other than that of the API is expired or otherwise invalid, so new connections that need it
+            fail.
+          description: Check the clock. `lockholm status` names the setting. Replace its files, and run `lockholm reload`. Only
+            `attestation-roots` needs a restart.
       - alert: LockholmNoLeader
         expr: lockholm_problem{kind="NoLeader"} == 1
         for: 1m
@@ -356,7 +366,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The files of the TLS certificate cannot be used, so the previous certificate stays in use.
+          summary: The files of a certificate or CA cannot be used, so the previous version stays in use.
           description: "`lockholm status` shows why. Correct the files before the next restart, because the previous certificate
             is only in memory."
       - alert: LockholmCertificateExpiring
@@ -365,8 +375,9 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The TLS certificate has less than 14 days and less than a quarter of its lifetime left.
-          description: Find out why it was not renewed, and replace the files of `tls-cert` and `tls-key`. No restart is needed.
+          summary: A certificate has less than 14 days left, or a CA less than 90, and less than a quarter of its lifetime.
+          description: Find out why it was not renewed. `lockholm status` names the setting. Replace its files, and run `lockholm
+            reload`. Only `attestation-roots` needs a restart.
       - alert: LockholmAuthenticationFailures
         expr: lockholm_problem{kind="AuthenticationFailures"} == 1
         for: 0m

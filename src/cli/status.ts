@@ -81,6 +81,7 @@ const factsOf = (status: Status): readonly StatusLine[] => [
   ['nodes', ...(status.Nodes ?? []).map(nodeText)],
   ['database', ...databaseText(status)],
   ['data', status.DataFolder],
+  ['certificates', ...status.Certificates.map(({ Use, Expires }) => `${Use} until ${Expires}`)],
   ['objects', ...(status.ObjectBucket === undefined ? [] : [status.ObjectBucket])],
   ['seal', sealText(status), ...sealAdvice(status.SealState)],
   ['engines', ...status.Engines.map((e) => `${e.Lane}: session ${e.Session}, ${e.Restarts} restarts`)],

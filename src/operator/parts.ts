@@ -15,6 +15,7 @@ import type { HsmStatus } from '../services/cloudhsm/index.ts';
 import type { GateParts } from './custodians/gate.ts';
 import type { EngineState } from './engine-watch.ts';
 import type { Problem } from './monitoring/monitor.ts';
+import type { TrustEntry } from './tls/trust-list.ts';
 
 export interface OperatorParts extends GateParts {
   readonly engine: Engine;
@@ -55,6 +56,7 @@ export interface ServerFacts {
   readonly database?: { readonly name: string; readonly space: { readonly free: FreeSpace } } | undefined;
   /** Returns everything that needs the operator now. */
   readonly problems: () => Promise<readonly Problem[]>;
+  readonly certificates: () => readonly TrustEntry[];
   /** Describes a disk that is full, or too full for uploads. */
   readonly diskProblem: () => string | undefined;
   /** Describes the calls that are being throttled to save journal space. */

@@ -15,7 +15,7 @@ import type { SharedSettings } from '../settings/shared.ts';
 import type { StartContext } from '../settings/start-context.ts';
 import type { EngineWatch } from './engine-watch.ts';
 import type { FailedAuthentication } from './monitoring/failed-authentication.ts';
-import type { Tls } from './tls/tls.ts';
+import type { TrustEntry, TrustList } from './tls/trust-list.ts';
 
 export interface WatchedServer extends Pick<StartContext, 'live' | 'clock'> {
   readonly isStarting: () => boolean;
@@ -29,9 +29,7 @@ export interface WatchedServer extends Pick<StartContext, 'live' | 'clock'> {
   /** Returns the space on each disk that the server writes to. */
   readonly measureDisks: () => readonly (FreeSpace & { readonly id: string })[];
   readonly erasureProblem: () => string | undefined;
-  readonly tls: Tls | undefined;
-  /** Set if the listener of the XKS proxies has a certificate of its own. */
-  readonly xksTls: Tls | undefined;
+  readonly trust: Pick<TrustList, 'api' | 'entries'>;
   readonly custodians: { heldBack(): readonly string[] };
   readonly backups: { differsFromLeader(): Promise<boolean> };
   /** This member and the following ones are present on a node. */
@@ -47,6 +45,8 @@ interface ServerState {
   readonly hasOtherBackup: boolean;
 }
 
+const HOW_TO_REPLACE =
+  '`lockholm status` names the setting. Replace its files, and run `lockholm reload`. Only `attestation-roots` needs a restart.';
 const LOW_BYTES = 50 * 1024 ** 3;
 
 export const serverProblems = {
@@ -114,7 +114,18 @@ export const serverProblems = {
       summary: 'The TLS certificate in use is expired or otherwise invalid, so clients refuse to connect.',
       advice:
         'Check the clock, then replace the files of `tls-cert` and `tls-key`. The server loads them within seconds.',
-      detect: ({ tls, clock }) => tls?.validity.problem(clock.now()),
+      detect: ({ trust, clock }) => trust.api?.validity?.problem(clock.now()),
+    },
+    CertificateExpired: {
+      level: 'critical',
+      minutes: 0,
+      summary:
+        'A certificate or CA other than that of the API is expired or otherwise invalid, so new connections that need it fail.',
+      advice: `Check the clock. ${HOW_TO_REPLACE}`,
+      detect: ({ trust, clock }) =>
+        describeEach(trust, ({ use, validity }) =>
+          use === 'api' ? undefined : validity?.problem(clock.now()),
+        ),
     },
     NoLeader: {
       level: 'critical',
@@ -164,20 +175,21 @@ export const serverProblems = {
     CertificateRejected: {
       level: 'warning',
       minutes: 5,
-      summary: 'The files of the TLS certificate cannot be used, so the previous certificate stays in use.',
+      summary: 'The files of a certificate or CA cannot be used, so the previous version stays in use.',
       advice:
         '`lockholm status` shows why. Correct the files before the next restart, because the previous certificate is only in memory.',
-      detect: ({ tls, xksTls }) => tls?.rejection ?? xksTls?.rejection,
+      detect: ({ trust }) => listed(trust.entries().flatMap(({ rejection }) => rejection ?? [])),
     },
     CertificateExpiring: {
       level: 'warning',
       minutes: 10,
-      summary: 'The TLS certificate has less than 14 days and less than a quarter of its lifetime left.',
-      advice:
-        'Find out why it was not renewed, and replace the files of `tls-cert` and `tls-key`. No restart is needed.',
-      detect: ({ tls, xksTls, clock }) =>
-        tls?.validity.warning(clock.now()) ??
-        ofXks(xksTls?.validity.problem(clock.now()) ?? xksTls?.validity.warning(clock.now())),
+      summary:
+        'A certificate has less than 14 days left, or a CA less than 90, and less than a quarter of its lifetime.',
+      advice: `Find out why it was not renewed. ${HOW_TO_REPLACE}`,
+      detect: ({ trust, clock }) =>
+        describeEach(trust, ({ validity }) =>
+          validity?.problem(clock.now()) ? undefined : validity?.warning(clock.now()),
+        ),
     },
     AuthenticationFailures: {
       level: 'warning',
@@ -253,5 +265,5 @@ export const serverProblems = {
   },
 } satisfies Problems<WatchedServer, ServerState>;
 
-/** An expired certificate of the proxies is only a warning, because the other listeners still serve. */
-const ofXks = (problem: string | undefined) => problem && `--xks-tls-cert: ${problem}`;
+const describeEach = (trust: WatchedServer['trust'], describe: (entry: TrustEntry) => string | undefined) =>
+  listed(trust.entries().flatMap((entry) => (describe(entry) ? `${entry.name}: ${describe(entry)}` : [])));

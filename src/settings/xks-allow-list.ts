@@ -1,10 +1,10 @@
 /** The file of the setting `xks-allow-list`: docs/use/external-key-store.md. */
-import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { parse } from 'yaml';
 import { didYouMean } from '../core/did-you-mean.ts';
 import { messageOf } from '../core/errors.ts';
+import { certificatesIn } from '../platform/files/trust/validity.ts';
 import type { AllowedProxy } from '../platform/service/platform.ts';
 import { integer, networks, optionalPath, type Parser, path } from './parsers.ts';
 import { NotAllowed } from './problems.ts';
@@ -55,7 +55,6 @@ function parseEntry(host: string, entry: Readonly<Record<string, unknown>>, fold
 const certificates: Parser<string> = (raw, folder) => {
   const pem = readFileSync(path(raw, folder), 'utf8');
   // Node ignores a `ca` that it cannot parse.
-  if (!pem.includes('-----BEGIN CERTIFICATE-----')) throw new Error('a file of certificates in PEM');
-  new X509Certificate(pem);
+  if (certificatesIn(pem).length === 0) throw new Error('a file of certificates in PEM');
   return pem;
 };

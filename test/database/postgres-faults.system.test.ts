@@ -13,6 +13,7 @@ import { commitsForHosts } from '../../src/log/host-commits.ts';
 import { parsePostgresUrl } from '../../src/platform/database/postgres/address.ts';
 import { openPostgresStore } from '../../src/platform/database/postgres/store.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
+import { waitFor } from '../support/cloudhsm.ts';
 import { lockholm } from '../support/command-line.ts';
 import { reservePorts } from '../support/free-address.ts';
 import { POSTGRES_PASSWORD, sql, startPostgres, unprivileged, waitForDatabase } from '../support/postgres.ts';
@@ -309,6 +310,33 @@ test('TLS verifies the authority and the name of the server', async (t) => {
   await assert.rejects(open(t, `${url}?sslrootcert=${own}`), /does not match/);
   for (const query of [`sslrootcert=${other}`, `sslmode=require&sslrootcert=${other}`, 'sslmode=verify-full'])
     await assert.rejects(open(t, `${byName}?${query}`), /self-signed certificate\. Check sslmode/);
+});
+
+test('a new connection uses the renewed client certificate and CA', async (t) => {
+  const url = await postgres.createDatabase();
+  const request = 'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout - -subj /CN=db';
+  const generate = () => execFileSync('openssl', request.split(' '), { encoding: 'utf8', stdio: 'pipe' });
+  // The database presents this certificate, and accepts only it from clients.
+  const requireOnly = async (pem: string) => {
+    const file = postgres.writeFile('database.pem', pem);
+    await postgres.stop();
+    await postgres.start({ ssl: 'on', ssl_cert_file: file, ssl_key_file: file, ssl_ca_file: file });
+    return postgres.writeFile('node.pem', pem);
+  };
+  const file = await requireOnly(generate());
+  const { database } = await open(
+    t,
+    `${url}?sslmode=verify-ca&sslrootcert=${file}&sslcert=${file}&sslkey=${file}`,
+  );
+  const serial = async () =>
+    (
+      await database.query<{ serial: string }>(
+        'SELECT client_serial AS serial FROM pg_stat_ssl WHERE pid = pg_backend_pid()',
+      )
+    )[0]?.serial;
+  const first = await serial();
+  await requireOnly(generate());
+  assert.notEqual(await waitFor('a connection', () => serial().catch(() => undefined)), first);
 });
 
 test("a copy of the database stays away from a host after it has pruned the host's commit", async (t) => {

@@ -12,14 +12,14 @@ import { JsonLog } from '../../src/core/log.ts';
 import { FailedAuthentication } from '../../src/operator/monitoring/failed-authentication.ts';
 import { listProblems, Monitor } from '../../src/operator/monitoring/monitor.ts';
 import { allProblems, subsystems } from '../../src/operator/subsystems.ts';
-import { openTls } from '../../src/operator/tls/tls.ts';
-import { Validity } from '../../src/operator/tls/validity.ts';
+import { serverFiles } from '../../src/operator/tls/tls.ts';
 import { toCloudTrail } from '../../src/platform/audit/cloudtrail.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
 import { openJournal } from '../../src/platform/audit/journal/journal.ts';
 import { readJournalFiles } from '../../src/platform/audit/journal/read-files.ts';
+import { TrustMaterial } from '../../src/platform/files/trust/material.ts';
+import { Validity } from '../../src/platform/files/trust/validity.ts';
 import { problemLevels } from '../../src/platform/service/problems.ts';
-import type { Settings } from '../../src/settings/settings.ts';
 import { collect, NODE, temporaryFolder } from '../audit/sample.ts';
 
 const log = new JsonLog('error', () => undefined);
@@ -147,8 +147,10 @@ test('a certificate is not loaded with an empty key file, or with a key of anoth
   const outcomes = [];
   for (const key of [privateKey, undefined, generateKeyPairSync('ed25519').privateKey]) {
     writeFileSync(settings.tlsKey, key?.export({ type: 'pkcs8', format: 'pem' }) ?? '');
+    const material = new TrustMaterial(serverFiles('--tls', settings.tlsCert, settings.tlsKey));
+    material.close();
     outcomes.push(
-      await openTls(settings as Settings, log).then(
+      await Promise.try(() => material.current).then(
         () => 'loaded',
         ({ name }: Error) => name,
       ),

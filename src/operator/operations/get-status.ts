@@ -58,6 +58,8 @@ const output = structure(
     Database: structure({ Url: text, Space: structure({ Bytes: count, FreeBytes: count }) }, ['Space']),
     /** Everything that needs the operator, the most urgent first. */
     Problems: listOf(structure({ Kind: text, Level: text, Summary: text, Detail: text, Advice: text })),
+    /** The server's trust material that is in use. `Source` names the setting and its files. */
+    Certificates: listOf(structure({ Use: text, Source: text, Expires: text })),
     /** The default Region in generated client profiles. */
     ClientRegion: text,
     DataFolder: text,
@@ -146,6 +148,11 @@ export const getStatus = (parts: OperatorParts) =>
           Detail: detail,
           Advice: advice,
         })),
+        Certificates: server
+          .certificates()
+          .flatMap(({ use, name, validity }) =>
+            validity ? { Use: use, Source: name, Expires: isoTime(validity.expires) } : [],
+          ),
         ClientRegion: server.region,
         DataFolder: server.data,
         ...(server.objectBucket !== undefined && { ObjectBucket: server.objectBucket }),

@@ -30,8 +30,8 @@ import {
 import { distinguishedName, issueCertificate } from '../../core/certificates.ts';
 import { DAY_MS } from '../../core/clock.ts';
 import { readFileIfExists, replaceFileDurably } from '../../platform/files/durable-file.ts';
+import { type TlsCertificate, Validity } from '../../platform/files/trust/validity.ts';
 import { authorityKeyPath, authorityPath } from './authority-files.ts';
-import type { TlsCertificate } from './validity.ts';
 
 const NAME = 'Lockholm local CA';
 const CA_DAYS = 3650;
@@ -43,22 +43,34 @@ export interface LocalAuthority {
   issue(names: readonly string[]): TlsCertificate;
 }
 
-/** Loads the data folder's certificate authority, creating it if its key or certificate is missing. */
+/** Loads the data folder's certificate authority. It is created if its key or certificate is missing, and renewed if it is due. */
 export async function openLocalAuthority(data: string): Promise<LocalAuthority> {
-  const [pem, stored] = [
-    await readFileIfExists(authorityPath(data)),
-    await readFileIfExists(authorityKeyPath(data)),
-  ];
-  const key =
-    stored === undefined || pem === undefined ? await makeAuthority(data) : createPrivateKey(stored);
+  const key = (await readAuthority(data))?.key ?? (await writeAuthority(data, newKey()));
+  await renewLocalAuthority(data);
   return {
     issue: (names) => issueFor([...new Set(['localhost', '127.0.0.1', '::1', hostname(), ...names])], key),
   };
 }
 
+/** Renews the certificate if it expires soon, and returns whether it did. The key stays, so clients work with either one. */
+export async function renewLocalAuthority(data: string): Promise<boolean> {
+  const found = await readAuthority(data);
+  if (found === undefined || new Validity(found.pem, 'authorities').warning(Date.now()) === undefined)
+    return false;
+  await writeAuthority(data, found.key);
+  return true;
+}
+
+async function readAuthority(data: string) {
+  const [pem, key] = [
+    await readFileIfExists(authorityPath(data)),
+    await readFileIfExists(authorityKeyPath(data)),
+  ];
+  return pem === undefined || key === undefined ? undefined : { pem, key: createPrivateKey(key) };
+}
+
 /** Writes the certificate last: if it is missing, the next start creates both again. */
-async function makeAuthority(data: string): Promise<KeyObject> {
-  const key = newKey();
+async function writeAuthority(data: string, key: KeyObject): Promise<KeyObject> {
   const name = distinguishedName({ CN: NAME });
   const usage = new KeyUsage(KeyUsageFlags.keyCertSign | KeyUsageFlags.cRLSign);
   const certificate = issueCertificate({

@@ -39,13 +39,8 @@ export function parseEndpoint(text: string): string {
 /** The variables that a process needs if the settings name no credentials file. */
 export const CREDENTIAL_VARIABLES = ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY', 'AWS_SESSION_TOKEN'];
 
-export interface BucketAccess {
-  readonly credentials: AwsCredentials;
-  readonly ca: string | undefined;
-}
-
-/** Reads the credentials and the CA. Rejects with `refused`. */
-export async function loadAccess(settings: BucketSettings): Promise<BucketAccess> {
+/** Reads the credentials. Rejects with `refused`. */
+export async function loadCredentials(settings: BucketSettings): Promise<AwsCredentials> {
   const read = (file: string) =>
     readFile(file, 'utf8').catch((error) => {
       throw new BucketError('refused', `A file for ${settings.url} cannot be read: ${messageOf(error)}`);
@@ -62,11 +57,5 @@ export async function loadAccess(settings: BucketSettings): Promise<BucketAccess
         : `${settings.credentials} needs aws_access_key_id and aws_secret_access_key under [default].`;
     throw new BucketError('refused', `There are no credentials for ${settings.url}. ${remedy}`);
   }
-  const ca = settings.ca === null ? undefined : await read(settings.ca);
-  if (ca?.includes('CERTIFICATE-----') === false)
-    throw new BucketError(
-      'refused',
-      `${settings.ca}, the CA for ${settings.url}, has no certificate in PEM.`,
-    );
-  return { credentials, ca };
+  return credentials;
 }

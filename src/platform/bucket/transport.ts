@@ -6,10 +6,17 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import aws4 from 'aws4';
 import { messageOf } from '../../core/errors.ts';
 import { printable } from '../../core/printable.ts';
+import { authoritiesFile, TrustMaterial } from '../files/trust/material.ts';
 import { Backoff } from '../processes/backoff.ts';
+import type { AwsCredentials } from './aws-files.ts';
 import { BucketError } from './errors.ts';
 import { parseXmlError, type S3Query, s3Path } from './s3-wire.ts';
-import { type BucketAccess, type BucketSettings, loadAccess, parseBucketUrl } from './settings.ts';
+import { type BucketSettings, loadCredentials, parseBucketUrl } from './settings.ts';
+
+interface BucketAccess {
+  readonly credentials: AwsCredentials;
+  readonly ca: string | undefined;
+}
 
 export interface RetryLimits {
   /** An attempt fails if the store makes no progress for this long. */
@@ -76,7 +83,8 @@ export class Transport {
   readonly #protocol: typeof http | typeof https;
   readonly #agent: http.Agent;
   readonly #closed = new AbortController();
-  #access: { readonly until: number; readonly value: Promise<BucketAccess> } | undefined;
+  #credentials: { readonly until: number; readonly value: Promise<AwsCredentials> } | undefined;
+  #ca: TrustMaterial<string> | undefined;
 
   constructor(settings: BucketSettings, limits: RetryLimits, progress?: () => void) {
     this.#progress = progress;
@@ -185,12 +193,19 @@ export class Transport {
   close(): void {
     this.#closed.abort();
     this.#agent.destroy();
+    this.#ca?.close();
   }
 
-  #loadAccess(): Promise<BucketAccess> {
-    if (this.#access === undefined || this.#access.until < performance.now())
-      this.#access = { until: performance.now() + ACCESS_MS, value: loadAccess(this.#settings) };
-    return this.#access.value;
+  async #loadAccess(): Promise<BucketAccess> {
+    const { ca, url } = this.#settings;
+    if (this.#credentials === undefined || this.#credentials.until < performance.now())
+      this.#credentials = { until: performance.now() + ACCESS_MS, value: loadCredentials(this.#settings) };
+    if (ca !== null && !this.#closed.signal.aborted)
+      this.#ca ??= new TrustMaterial(authoritiesFile(`The CA for ${url} in`, ca));
+    const credentials = await this.#credentials.value;
+    if (this.#ca && this.#ca.validity === undefined)
+      throw new BucketError('refused', `${this.#ca.rejection}.`);
+    return { credentials, ca: this.#ca?.current };
   }
 
   #exchange(request: BucketRequest, { credentials, ca }: BucketAccess): Promise<IncomingMessage> {

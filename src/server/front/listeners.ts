@@ -10,15 +10,17 @@ import { devProtocol } from '../../operator/dev/protocol.ts';
 import { applyInitFile } from '../../operator/init/start.ts';
 import { placeOperatorSocket } from '../../operator/socket.ts';
 import { authorityPath } from '../../operator/tls/authority-files.ts';
+import { renewLocalAuthority } from '../../operator/tls/local-authority.ts';
 import { storeAuthority } from '../../operator/tls/stored-authority.ts';
-import { openTls } from '../../operator/tls/tls.ts';
 import { answerLocalStackHealth } from '../../platform/api/dev-protocol.ts';
+import { openTrustList } from '../../operator/tls/trust-list.ts';
 import { HttpListener } from '../../platform/api/http/listener.ts';
 import { OperatorJson, operatorCaller } from '../../platform/api/operator-json.ts';
 import { RefusedRowError } from '../../platform/audit/fresh-rows/fresh-rows.ts';
 import { DevAuthenticator } from '../../platform/auth/dev/authenticator.ts';
 import { SigV4Verifier } from '../../platform/auth/sigv4/verifier.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
+import { parsePostgresUrl } from '../../platform/database/postgres/address.ts';
 import { OPERATOR_ACCOUNT } from '../../platform/service/operator/operation.ts';
 import { lockholmService } from '../../services/lockholm/index.ts';
 import { xksService } from '../../services/xks/index.ts';
@@ -28,7 +30,7 @@ import type { MonitoredFront } from './monitoring.ts';
 import { startMonitoring } from './monitoring.ts';
 import { startOperator } from './operator.ts';
 import type { ServingFront } from './services.ts';
-import { openXksTls, startXksListener } from './xks-listener.ts';
+import { startXksListener } from './xks-listener.ts';
 
 /** The heartbeat interval on the operator's socket. Commands time out after missing several heartbeats. */
 const HEARTBEAT_MS = 5_000;
@@ -43,10 +45,17 @@ export async function startListening(front: ServingFront) {
   let endpoint = '';
   let isStarting = true;
   closing.defer(() => pipeline.throttled.flush());
-  const tls = await openTls(settings, log);
+  const trust = await openTrustList({
+    live,
+    log,
+    database: settings.store === null ? undefined : parsePostgresUrl(settings.store),
+    attestationRoots: front.custodians.attestationRoots,
+    extraAuthorities: process.env.NODE_EXTRA_CA_CERTS,
+  });
+  closing.defer(() => trust.close());
+  const tls = trust.api;
   if (settings.tls === 'auto' && !isHeld) await storeAuthority(data, rows, front.authenticator);
-  const xksTls = await openXksTls(settings, log);
-  const monitoring = startMonitoring({ ...front, tls, xksTls, isStarting: () => isStarting });
+  const monitoring = startMonitoring({ ...front, trust, isStarting: () => isStarting });
   const { unready, degraded } = monitoring.monitor;
   const adminEndpoint = await listenForAdmin(monitoring);
   const common = { pipeline, log, unready, degraded };
@@ -73,8 +82,8 @@ export async function startListening(front: ServingFront) {
     }),
   ];
   const protocols = host.protocols(signatures, settings.jsonValues);
-  const network = { ...common, protocols, limits, tls: tls?.certificate };
   const services = host.running.map(({ definition }) => definition.name);
+  const network = { ...common, protocols, limits, tls: tls?.current };
   let webConsole: RunningConsole | undefined;
   const api = new HttpListener({
     ...network,
@@ -90,6 +99,9 @@ export async function startListening(front: ServingFront) {
   });
 
   live.onChange = async () => {
+    if (settings.tls === 'auto' && !isHeld && (await renewLocalAuthority(data)))
+      await storeAuthority(data, rows, front.authenticator);
+    trust.refresh();
     await front.sharedSettings?.publish();
     await recordSettings(front, region);
   };
@@ -105,16 +117,16 @@ export async function startListening(front: ServingFront) {
   const links = new SigV4Verifier({ ...verifierParts(front), consoleSessions }, signaturePolicies(front));
   webConsole = await startConsole(live, network, links);
   consoleSessions.url = webConsole?.url;
-  const xks = await startXksListener(settings, network, xksTls ?? tls, await host.use(xksService));
+  const xks = await startXksListener(settings, network, trust, await host.use(xksService));
   const remote = [api, webConsole?.listener, xks].filter((listener) => listener !== undefined);
-  const tlsOf = (listener: HttpListener) => (listener === xks && xksTls) || tls;
-  for (const [source, users] of Map.groupBy(remote, tlsOf))
-    if (source !== undefined)
-      closing.defer(
-        source.follow((certificate) => {
-          for (const listener of users) listener.renewCertificate(certificate);
-        }),
-      );
+  if (tls !== undefined) {
+    const renew = () => {
+      for (const listener of [api, webConsole?.listener]) listener?.renewCertificate(tls.current);
+    };
+    tls.follow(renew);
+    // The files may have changed while the init file was applied.
+    renew();
+  }
   const caBundle = settings.tls === 'auto' ? authorityPath(data) : undefined;
   if (front.postgres === undefined && !isHeld)
     await prepareClients({

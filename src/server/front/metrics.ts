@@ -91,12 +91,16 @@ const rows: Readonly<Record<string, Metric>> = {
   certificate_expiry_timestamp_seconds: by(
     'use',
     'When the first certificate expires.',
-    ({ tls, xksTls, state }) =>
-      Object.entries({
-        api: (tls?.validity.expires ?? Number.POSITIVE_INFINITY) / 1000,
-        xks: (xksTls?.validity.expires ?? Number.POSITIVE_INFINITY) / 1000,
-        hsm: Math.min(...(state.hsm?.clusters ?? []).map(({ expires }) => expires)) / 1000,
-      }).filter(([, expires]) => Number.isFinite(expires)),
+    ({ trust, state }) => {
+      const own = trust
+        .entries()
+        .flatMap(({ use, validity }) => (validity ? { use, expires: validity.expires } : []));
+      const ofHsms = (state.hsm?.clusters ?? []).map(({ expires }) => ({ use: 'hsm', expires }));
+      return [...Map.groupBy([...own, ...ofHsms], ({ use }) => use)].map(([use, all]) => [
+        use,
+        Math.min(...all.map(({ expires }) => expires)) / 1000,
+      ]);
+    },
   ),
   hsms: by('state', 'HSMs of all accounts.', ({ state }) =>
     countStates([...hsmStates, 'unknown'], state.hsm?.hsms),

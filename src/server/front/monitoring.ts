@@ -9,7 +9,7 @@ import type { FreeSpace } from '../../platform/files/disk-space.ts';
 import { DiskSpaceMonitor, freeSpace } from '../../platform/files/disk-space.ts';
 import type { ServingFront } from './services.ts';
 
-interface Monitored extends ServingFront, Pick<WatchedServer, 'tls' | 'xksTls' | 'isStarting'> {}
+interface Monitored extends ServingFront, Pick<WatchedServer, 'trust' | 'isStarting'> {}
 
 /** Starts watching for problems. It runs with or without `--admin-listen`. */
 export function startMonitoring(front: Monitored) {

@@ -55,6 +55,7 @@ async function serverFacts(front: MonitoredFront, endpoints: Endpoints): Promise
     node: front.joined,
     database: postgres && databaseSpace && { name: postgres.database.name, space: databaseSpace },
     problems: () => front.monitor.inspect(),
+    certificates: () => front.trust.entries(),
     diskProblem: () => front.disks.problem ?? s3.disk.problem,
     throttling: () => front.budget.problem,
   };

@@ -9,6 +9,8 @@ import type { ListenerLimits } from './listener-limits.ts';
 export interface ListenerCertificate {
   readonly cert: string;
   readonly key: string;
+  /** In a renewal: the authorities that replace those of `ClientCertificate`. */
+  readonly ca?: string;
 }
 
 /** The certificate that every client must present. */

@@ -1,7 +1,8 @@
 /** Parses the URL of a database. Its parameters have libpq's names (PostgreSQL manual, section 34.1.2). */
-import { readFileSync } from 'node:fs';
 import { isIPv4 } from 'node:net';
 import { type ConnectionOptions, checkServerIdentity } from 'node:tls';
+import { authoritiesFile, certificateFiles } from '../../files/trust/material.ts';
+import type { TlsCertificate } from '../../files/trust/validity.ts';
 
 const SSL_MODES = ['disable', 'require', 'verify-ca', 'verify-full'] as const;
 const PARAMETERS = ['host', 'sslmode', 'sslrootcert', 'sslcert', 'sslkey'];
@@ -49,15 +50,29 @@ export function describeAddress({ user, host, port, database }: PostgresAddress)
   return `postgres://${encodeURIComponent(user)}@${name}:${port}/${encodeURIComponent(database)}`;
 }
 
-/** Reads the address's certificates. As in libpq, `require` verifies the chain only if a root certificate is given. */
-export function tlsOptions({ host, sslMode, sslFiles }: PostgresAddress): ConnectionOptions | false {
+/** Returns the sources of the address's certificates. */
+export function trustSourcesOf({ sslMode, sslFiles }: PostgresAddress) {
+  const { ca, cert, key = cert } = sslMode === 'disable' ? NO_FILES : sslFiles;
+  return {
+    ca: ca === undefined || ca === 'system' ? undefined : authoritiesFile('sslrootcert', ca),
+    client:
+      cert && key ? certificateFiles(`sslcert ${cert} and sslkey ${key}`, cert, key, 'clients') : undefined,
+  };
+}
+
+const NO_FILES = { ca: undefined, cert: undefined, key: undefined };
+
+/** As in libpq, `require` verifies the chain only if a root certificate is given. */
+export function tlsOptions(
+  { host, sslMode, sslFiles: { ca } }: PostgresAddress,
+  authorities: string | undefined,
+  client: TlsCertificate | undefined,
+): ConnectionOptions | false {
   if (sslMode === 'disable') return false;
-  const { ca, cert, key } = sslFiles;
   const checksName = sslMode === 'verify-full' || ca === 'system';
   return {
-    ...(ca !== undefined && ca !== 'system' && { ca: readFileSync(ca) }),
-    ...(cert !== undefined && { cert: readFileSync(cert) }),
-    ...(key !== undefined && { key: readFileSync(key) }),
+    ...(authorities !== undefined && { ca: authorities }),
+    ...client,
     rejectUnauthorized: sslMode !== 'require' || ca !== undefined,
     // The driver passes no name for an IP address, and Node would then compare with `localhost`.
     checkServerIdentity: (_name, certificate) =>

@@ -4,8 +4,9 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import pg from 'pg';
+import { TrustMaterial } from '../../files/trust/material.ts';
 import { DATABASE_WAIT_MS, StoreError } from '../contract.ts';
-import { describeAddress, type PostgresAddress, tlsOptions } from './address.ts';
+import { describeAddress, type PostgresAddress, tlsOptions, trustSourcesOf } from './address.ts';
 import { diagnose } from './failures.ts';
 
 const CONNECTIONS = 10;
@@ -31,6 +32,7 @@ export class Database implements Queryable {
   readonly failed: Promise<StoreError>;
   readonly #fail: (error: StoreError) => void;
   readonly #pool: pg.Pool;
+  readonly #trust: readonly TrustMaterial<unknown>[];
   readonly #busy = new Set<pg.PoolClient>();
   #failure: StoreError | undefined;
   #closing: Promise<void> | undefined;
@@ -40,19 +42,31 @@ export class Database implements Queryable {
     const { host, port, database, user, password } = address;
     this.name = describeAddress(address);
     ({ promise: this.failed, resolve: this.#fail } = Promise.withResolvers<StoreError>());
+    const sources = trustSourcesOf(address);
+    const [ca, client] = [
+      sources.ca && new TrustMaterial(sources.ca),
+      sources.client && new TrustMaterial(sources.client),
+    ];
+    this.#trust = [ca, client].filter((each) => each !== undefined);
+    const ssl = () => tlsOptions(address, ca?.current, client?.current);
+    // In this case `ssl` throws, and no caller gets an object to close.
+    if (this.#trust.some(({ rejection }) => rejection !== undefined))
+      for (const each of this.#trust) each.close();
     this.#pool = new pg.Pool({
       host,
       port,
       database,
       user,
       password,
-      ssl: tlsOptions(address),
+      ssl: ssl(),
       application_name: 'lockholm',
       max: CONNECTIONS,
       connectionTimeoutMillis: DATABASE_WAIT_MS,
       keepAlive: true,
       keepAliveInitialDelayMillis: 10_000,
     });
+    // The pool reads its options for each new connection.
+    for (const each of this.#trust) each.follow(() => Object.assign(this.#pool.options, { ssl: ssl() }));
     // A broken connection fails its statement and leaves the pool. Without listeners it would also end the process.
     this.#pool.on('error', ignore).on('connect', (client) => client.on('error', ignore));
   }
@@ -96,6 +110,7 @@ export class Database implements Queryable {
   close(): Promise<void> {
     this.#failure ??= new StoreError('unavailable', 'the store is closed');
     for (const client of this.#busy) this.#release(client, true);
+    for (const each of this.#trust) each.close();
     this.#closing ??= this.#pool.end();
     return this.#closing;
   }
