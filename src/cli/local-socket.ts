@@ -1,9 +1,11 @@
-/** The Unix sockets of `volume connect` and `hsm pkcs11`. They carry plaintext, so only their owner may open them. */
+/** The Unix sockets of `volume connect` and `hsm pkcs11`. They carry plaintext, so by default only their owner may open them. */
+import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { lstat, rm } from 'node:fs/promises';
 import { connect, type Server } from 'node:net';
 import { dirname, join, resolve } from 'node:path';
+import { promisify } from 'node:util';
 import { EXIT_USAGE, Failure } from './failure.ts';
 import { createPrivateFolder, statePath } from './user-state.ts';
 
@@ -24,19 +26,36 @@ export async function chooseSocketPath(id: string, given: string | undefined): P
   return path;
 }
 
+/** Names or numbers. The members of `group` may open the socket too. */
+export interface SocketOwners {
+  readonly owner?: string | undefined;
+  readonly group?: string | undefined;
+}
+
 /** Listens at the path. A socket that a killed process has left there is replaced; anything else causes a Failure. */
-export async function listenPrivately(server: Server, path: string): Promise<void> {
+export async function listenPrivately(
+  server: Server,
+  path: string,
+  { owner, group }: SocketOwners = {},
+): Promise<void> {
   const found = await lstat(path).catch(() => undefined);
   if (found && !(found.isSocket() && (await isAbandoned(path))))
     throw new Failure(
       `${path} ${found.isSocket() ? 'is being served already' : 'exists'}. Choose another path with --socket.`,
     );
   if (found) await rm(path);
-  // The socket is bound before `listen` returns, so it never has wider permissions.
-  const before = process.umask(0o177);
+  // The socket is bound before `listen` returns, so it never has a wider mode. A later chmod would follow links.
+  const before = process.umask(group === undefined ? 0o177 : 0o117);
   server.listen(path);
   process.umask(before);
   await once(server, 'listening');
+  if (owner === undefined && group === undefined) return;
+  // Node cannot look up the names of users and groups.
+  const owners = `${owner ?? ''}${group === undefined ? '' : `:${group}`}`;
+  await promisify(execFile)('chown', ['-h', '--', owners, path]).catch(({ stderr, message }) => {
+    server.close();
+    throw new Failure(`The socket cannot be given to ${owners}: ${String(stderr || message).trim()}`);
+  });
 }
 
 function isAbandoned(path: string): Promise<boolean> {

@@ -8,7 +8,7 @@ import { TaskQueue } from '../core/task-queue.ts';
 import { HsmError, pkcs11Results } from '../hsm/protocol/errors.ts';
 import { results } from '../pkcs11/constants.ts';
 import { FrameError, Reader, Writer } from '../wire/codec.ts';
-import { Application } from './application.ts';
+import { Application, type OperationKind } from './application.ts';
 import type { BridgedCluster } from './cluster.ts';
 import { CallError, type ResultName } from './errors.ts';
 import { cryptographyFunctions } from './functions/cryptography.ts';
@@ -41,10 +41,11 @@ export async function serveApplication(
 ): Promise<void> {
   const application = new Application(cluster);
   const queues = new TaskQueue();
-  await serveStream(input, output, (version) => async (body) => {
+  await serveStream(input, output, (version) => async (body, isTooLarge) => {
     const called = body.length < 4 ? undefined : byId.get(body.readUInt32BE());
     if (called === undefined) return encodeFailure('CKR_FUNCTION_NOT_SUPPORTED');
     try {
+      if (isTooLarge) await refuseTooLarge(application, queues, called.name, body);
       const values = decodeArguments(called, new Reader(body, 4), version);
       const run = () => called.run(application, ...values);
       const queue = called.queue === 'login' ? LOGIN_QUEUE : String(values[0]);
@@ -58,6 +59,29 @@ export async function serveApplication(
   });
   // A login that is still under way would otherwise stay open.
   await queues.run(() => application.closeAllSessions(), LOGIN_QUEUE);
+}
+
+const operationsByFunction = new Map<string, OperationKind>(
+  (['Encrypt', 'Decrypt', 'Digest', 'Sign', 'Verify'] as const).flatMap((name) =>
+    ['', 'Update', 'Final'].map((part) => [`C_${name}${part}`, name.toLowerCase() as OperationKind] as const),
+  ),
+);
+
+/** Always rejects. Like any other error, it ends the operation, so that the session can begin another one. */
+async function refuseTooLarge(
+  application: Application,
+  queues: TaskQueue,
+  name: string,
+  start: Buffer,
+): Promise<never> {
+  const kind = operationsByFunction.get(name);
+  if (kind !== undefined) {
+    const reader = new Reader(start, 4);
+    reader.text();
+    const session = reader.u64();
+    await queues.run(() => application.session(session).operations.delete(kind), String(session));
+  }
+  throw new CallError(kind ? 'CKR_DATA_LEN_RANGE' : 'CKR_DEVICE_MEMORY', 'one call takes 16 MiB at most');
 }
 
 export const signatureOf = (values: readonly { readonly signature: string }[]): string =>

@@ -131,11 +131,30 @@ test('the bridge ends with its client, wherever the stream is cut', async () => 
   );
 });
 
-test('a frame that is too large ends the connection before it is read', async () => {
-  const app = new TestApplication(cluster);
-  app.toBridge.write(Buffer.concat([u32(1), u32(MAX_REQUEST), u32(1)]));
+test('calls of 4 MiB succeed, and one that is too large fails alone and is logged', async () => {
+  await using app = new TestApplication(cluster);
+  const session = await app.login();
+  const aes = template({ VALUE_LEN: 32, ENCRYPT: true });
+  const key = await app.handle('C_GenerateKey', session, mechanism(CKM.AES_KEY_GEN), aes);
+  const [large, tooLarge] = [input(Buffer.alloc(4 * 1024 * 1024)), input(Buffer.alloc(MAX_REQUEST))];
+  for (const [data, expected] of [
+    [tooLarge, 'CKR_DATA_LEN_RANGE'],
+    [large, 'CKR_OK'],
+  ] as const) {
+    assert.equal(await app.result('C_DigestInit', session, mechanism(CKM.SHA256)), 'CKR_OK');
+    assert.equal(await app.result('C_Digest', session, data, ROOMY), expected);
+    assert.equal(await app.result('C_EncryptInit', session, mechanism(CKM.AES_ECB), key), 'CKR_OK');
+    assert.equal(await app.result('C_Encrypt', session, data, ROOMY), expected);
+  }
+  assert.ok(log.includes('C_Digest returned CKR_DATA_LEN_RANGE: one call takes 16 MiB at most'));
+  log.length = 0;
+});
+
+test('a frame that is too large is discarded as it arrives', async () => {
+  await using app = new TestApplication(cluster);
+  app.toBridge.write(Buffer.concat([u32(1), u32(0), u32(0xffff_ffff), Buffer.alloc(1024 * 1024)]));
   await nextTurn();
-  assert.ok(app.toBridge.destroyed);
+  assert.equal(app.toBridge.readableLength + app.toBridge.writableLength, 0);
 });
 
 test('a client that does not read its replies is not read either', async () => {

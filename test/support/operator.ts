@@ -102,6 +102,7 @@ export async function startOperator(options: TestOperatorOptions = {}): Promise<
       facts: () => options.facts ?? [],
       adminEndpoint: undefined,
       problems: async () => [],
+      certificates: () => [],
       diskProblem: () => undefined,
       throttling: () => undefined,
     },

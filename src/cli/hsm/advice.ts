@@ -1,7 +1,7 @@
 /** Converts errors of an HSM to messages that say what to do next. */
 
 import { RENEW_COMMAND } from '../../hsm/client/address.ts';
-import { EXPIRED_AND_UNKNOWN, NOT_PINNED, NOT_VALID_NOW } from '../../hsm/protocol/chain.ts';
+import { EXPIRED_AND_UNKNOWN, IS_LOCKED, NOT_PINNED, NOT_VALID_NOW } from '../../hsm/protocol/chain.ts';
 import { HsmError, type HsmErrorCode } from '../../hsm/protocol/errors.ts';
 import type { HsmState } from '../../hsm/protocol/values.ts';
 import { Failure } from '../failure.ts';
@@ -85,5 +85,5 @@ function nextStep({ code, message }: HsmError): string | undefined {
       'or that lockholm hsm info shows on the machine of the HSM.'
     );
   // A locked HSM cannot prove its identity, so a client that would send secrets stops here.
-  return code === 'untrusted' && message === 'the HSM is locked' ? byState.locked : byCode[code];
+  return code === 'untrusted' && message === IS_LOCKED ? byState.locked : byCode[code];
 }

@@ -1,11 +1,15 @@
 import { once } from 'node:events';
 import { globSync } from 'node:fs';
-import { createServer, type Socket } from 'node:net';
+import { createServer, type Server, type Socket } from 'node:net';
+import { setTimeout as delay } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
 import { TokenBucket } from '../../core/token-bucket.ts';
 import { addressText } from '../../hsm/client/address.ts';
+import { IS_LOCKED, NOT_VALID_NOW } from '../../hsm/protocol/chain.ts';
+import { HsmError } from '../../hsm/protocol/errors.ts';
 import { serveApplication } from '../../hsm-bridge/bridge.ts';
 import { BridgedCluster } from '../../hsm-bridge/cluster.ts';
+import { EXIT_USAGE, Failure } from '../failure.ts';
 import { chooseSocketPath, listenPrivately } from '../local-socket.ts';
 import { print, printJson, printNotice, quoteForShell } from '../output.ts';
 import { connectToHsm, withAnyHsm } from './connect.ts';
@@ -13,12 +17,17 @@ import { addHsmOptions, type Selection, targetsOf } from './selection.ts';
 
 interface Options extends Selection {
   readonly socket?: string;
+  readonly socketOwner?: string;
+  readonly socketGroup?: string;
   readonly stdio?: true;
 }
 
 /** An HSM has 900 logins. */
 const MAX_APPLICATIONS = 900;
 const LOG_RATE = { burst: 100, perSecond: 1 };
+const RETRY_MS = 1000;
+/** The first socket that systemd passes to a service (sd_listen_fds(3)). */
+const ACTIVATED_FD = 3;
 const MODULE = 'p11-kit-client.so';
 const MODULE_FOLDERS = ['/usr/{local/,}lib{/*-linux-*,64,}/pkcs11', '/opt/homebrew/lib/pkcs11'];
 
@@ -27,6 +36,8 @@ export function registerPkcs11(hsm: Command): void {
     .command('pkcs11')
     .description(`serve the cluster to PKCS#11 applications, through ${MODULE}: docs/use/pkcs11.md`)
     .option('--socket <path>', 'where to create the socket (default: in a private folder)')
+    .option('--socket-owner <user>', 'the user who owns the socket of --socket (default: you)')
+    .option('--socket-group <group>', 'a group whose members may open it too')
     .addOption(
       new Option('--stdio', 'serve one application on standard input and output').conflicts([
         'socket',
@@ -34,11 +45,36 @@ export function registerPkcs11(hsm: Command): void {
       ]),
     );
   addHsmOptions(command).action(async (options: Options) => {
-    const cluster = await openCluster(options);
+    if ((options.socketOwner ?? options.socketGroup) !== undefined && options.socket === undefined)
+      throw new Failure(
+        '--socket-owner and --socket-group need --socket, because the default folder is private.',
+        EXIT_USAGE,
+      );
+    // A bridge on standard input belongs to one application, which should get an error rather than hang.
+    const cluster = await (options.stdio ? openCluster(options) : waitForCluster(options));
     if (options.stdio) await serveApplication(cluster, process.stdin, process.stdout);
     else await serveSocket(cluster, options);
   });
 }
+
+/** Waits while the HSMs are down, locked or expired, as after a reboot. Rejects with a Failure for any other cause. */
+async function waitForCluster(given: Selection): Promise<BridgedCluster> {
+  let reported = '';
+  for (;;) {
+    try {
+      return await openCluster(given);
+    } catch (error) {
+      if (!(error instanceof Failure && isTemporary(error.cause))) throw error;
+      if (error.message !== reported) printNotice(`lockholm: waiting for an HSM. ${error.message}`);
+      reported = error.message;
+      await delay(RETRY_MS);
+    }
+  }
+}
+
+const isTemporary = (cause: unknown): boolean =>
+  cause instanceof HsmError &&
+  (cause.code === 'unavailable' || [IS_LOCKED, NOT_VALID_NOW].includes(cause.message));
 
 /** Rejects with a Failure unless an HSM can be used now. All others must then belong to the same cluster. */
 async function openCluster(given: Selection): Promise<BridgedCluster> {
@@ -62,23 +98,31 @@ async function openCluster(given: Selection): Promise<BridgedCluster> {
   });
 }
 
-async function serveSocket(cluster: BridgedCluster, { socket, json }: Options): Promise<void> {
-  const path = await chooseSocketPath(cluster.id, socket);
+async function serveSocket(cluster: BridgedCluster, options: Options): Promise<void> {
   const clients = new Set<Socket>();
   const server = createServer((client) => {
     clients.add(client);
     void serveApplication(cluster, client, client).finally(() => clients.delete(client));
   });
   server.maxConnections = MAX_APPLICATIONS;
-  await listenPrivately(server, path);
   const stopped = Promise.race(['SIGINT', 'SIGTERM'].map((signal) => once(process, signal)));
-  const address = `unix:path=${path.split('/').map(encodeURIComponent).join('/')}`;
-  const [module] = globSync(MODULE_FOLDERS.map((folder) => `${folder}/${MODULE}`));
-  if (json) printJson({ ClusterId: cluster.id, Socket: path, Address: address, Module: module });
-  else print(instructions(cluster.id, address, module));
+  const { LISTEN_PID, LISTEN_FDS } = process.env;
+  if (LISTEN_PID === String(process.pid) && LISTEN_FDS === '1' && options.socket === undefined) {
+    await once(server.listen({ fd: ACTIVATED_FD }), 'listening');
+    printNotice(`lockholm: ${cluster.id} is served on the socket from systemd.`);
+  } else await createSocket(server, cluster, options);
   await stopped;
   server.close();
   for (const client of clients) client.destroy();
+}
+
+async function createSocket(server: Server, { id }: BridgedCluster, options: Options): Promise<void> {
+  const path = await chooseSocketPath(id, options.socket);
+  await listenPrivately(server, path, { owner: options.socketOwner, group: options.socketGroup });
+  const address = `unix:path=${path.split('/').map(encodeURIComponent).join('/')}`;
+  const [module] = globSync(MODULE_FOLDERS.map((folder) => `${folder}/${MODULE}`));
+  if (options.json) printJson({ ClusterId: id, Socket: path, Address: address, Module: module });
+  else print(instructions(id, address, module));
 }
 
 const instructions = (id: string, address: string, module: string | undefined): string =>

@@ -8,13 +8,16 @@ import type { Readable, Writable } from 'node:stream';
 /** Version 2 would let C_DeriveKey return mechanism parameters, which no mechanism here has. */
 const MAX_VERSION = 1;
 const HEADER_SIZE = 12;
-/** The maximum size of the options and body of a request, in bytes. A larger frame ends the connection. */
-export const MAX_REQUEST = 4 * 1024 * 1024;
-/** Reading pauses while this many calls are unanswered, or while their requests add up to MAX_REQUEST. */
+/** The maximum size of the options and body of a request, in bytes: 16 MiB of data, and the other arguments. */
+export const MAX_REQUEST = 16 * 1024 * 1024 + 1024;
+/** Of a larger request, only this much is kept, which names the function and the session. */
+const KEPT_SIZE = 128;
+/** Reading pauses while this many calls are unanswered, or while their requests have this many bytes. */
 const MAX_CALLS = 64;
+const MAX_PENDING = 4 * 1024 * 1024;
 
-/** Returns the body of the reply. It MUST NOT reject. */
-export type Answer = (body: Buffer) => Promise<Buffer>;
+/** Returns the body of the reply. If `isTooLarge`, `body` is only the start of the request. It MUST NOT reject. */
+export type Answer = (body: Buffer, isTooLarge: boolean) => Promise<Buffer>;
 
 /** Serves a client until it disconnects. `open` gets the version that the client offered. Never rejects. */
 export function serveStream(
@@ -25,11 +28,13 @@ export function serveStream(
   let answer: Answer | undefined;
   let header: Buffer | null = null;
   let [calls, bytes] = [0, 0];
+  /** The bytes of a request that is too large which have yet to be discarded. */
+  let unwanted = 0;
 
-  const start = async (run: Answer, number: number, body: Buffer): Promise<void> => {
+  const start = async (run: Answer, number: number, body: Buffer, isTooLarge: boolean): Promise<void> => {
     calls += 1;
     bytes += body.length;
-    const reply = await run(body);
+    const reply = await run(body, isTooLarge);
     const frame = Buffer.allocUnsafe(HEADER_SIZE + reply.length);
     frame.writeUInt32BE(number, 0);
     frame.writeUInt32BE(0, 4);
@@ -54,18 +59,20 @@ export function serveStream(
       answer = open(version);
       output.write(Buffer.of(Math.min(version, MAX_VERSION)));
     }
-    while (calls < MAX_CALLS && bytes < MAX_REQUEST && !output.writableNeedDrain && !input.destroyed) {
+    while (calls < MAX_CALLS && bytes < MAX_PENDING && !output.writableNeedDrain && !input.destroyed) {
+      while (unwanted > 0) {
+        const discarded = read(Math.min(unwanted, Math.max(1, input.readableLength)));
+        if (discarded === null) return;
+        unwanted -= discarded.length;
+      }
       header ??= read(HEADER_SIZE);
       if (header === null) return;
       const options = header.readUInt32BE(4);
       const size = options + header.readUInt32BE(8);
-      if (size > MAX_REQUEST) {
-        input.destroy();
-        return;
-      }
-      const frame = read(size);
+      const frame = read(size > MAX_REQUEST ? KEPT_SIZE : size);
       if (frame === null) return;
-      void start(answer, header.readUInt32BE(0), frame.subarray(options));
+      unwanted = size - frame.length;
+      void start(answer, header.readUInt32BE(0), frame.subarray(options), unwanted > 0);
       header = null;
     }
   };

@@ -4,6 +4,7 @@ import type { TLSSocket } from 'node:tls';
 import {
   certificateFingerprint,
   checkIssuer,
+  IS_LOCKED,
   identityFingerprint,
   isOfCluster,
   isValidChain,
@@ -78,7 +79,7 @@ export function checkPeer(socket: TLSSocket, trust: Trust): HsmPeer {
   if (trust.clusterId !== undefined && trust.clusterId !== clusterId)
     throw untrusted(`the HSM belongs to cluster ${clusterId}`);
   requireClusterKey({ clusterKeys }, trust.clusterKey);
-  if (use === 'locked' && !trust.allowLocked) throw untrusted('the HSM is locked');
+  if (use === 'locked' && !trust.allowLocked) throw untrusted(IS_LOCKED);
   return {
     hsmId,
     clusterId,

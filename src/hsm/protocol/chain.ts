@@ -38,6 +38,7 @@ export interface Certification {
 
 /** "SignedCert", "TrustAnchor" of InitializeCluster: at most 5,000 characters, whatever the shape allows. */
 export const MAX_PEM_LENGTH = 5000;
+export const IS_LOCKED = 'the HSM is locked';
 export const NOT_VALID_NOW = 'the certificate of the cluster, or of its CA, has expired or is not valid yet';
 
 /**
