@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { createHash, randomBytes } from 'node:crypto';
+import { createHash, randomBytes, X509Certificate } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,6 +11,7 @@ import { callOperator } from '../../src/cli/operator-client.ts';
 import { encodeName, SCHEME_ENGINE } from '../../src/engine/protocol/ciphertext.ts';
 import { readCredentials } from '../clients/environment.ts';
 import { type AnyCall, anyCaller, credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
+import { waitFor } from '../support/cloudhsm.ts';
 import { lockholm } from '../support/command-line.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startServer, type TestServer } from '../support/server.ts';
@@ -380,4 +381,18 @@ test('each use is in the log with the request id of AWS, and without its plainte
     resources: [{ ARN: KeyId }],
   });
   assert.ok(!CloudTrailEvent.includes(plaintext));
+});
+
+test('a replaced CA of clients takes effect without a restart, and status shows its expiry', async () => {
+  certificate('ca', 'next authority', '-days', '3000');
+  const next = { ...certificate('next', CLIENT, ...BY_CA), ca: tls.ca };
+  const statusWith = (client: typeof tls) =>
+    call('/health', {}, { tls: { ...client, agent: false } }).then(
+      ({ status }) => status,
+      () => undefined,
+    );
+  assert.equal(await waitFor('the new CA', () => statusWith(next)), 200);
+  assert.equal(await statusWith(tls), undefined);
+  const expires = new X509Certificate(read('ca.pem')).validToDate.toISOString().slice(0, 10);
+  assert.match(await command('status'), new RegExp(`xks-client-ca until ${expires}`));
 });
