@@ -24,7 +24,7 @@ export function registerRenew(certificate: Command): void {
     )
     .option(
       '--signed-cert <file>',
-      'the certificate of `certificate show`, signed again by your CA',
+      'your CA’s new certificate for the key and subject that `certificate show` has',
       parsePath,
     )
     .option('--new-trust-anchor <file>', 'the certificate of that CA, if it has changed', parsePath)

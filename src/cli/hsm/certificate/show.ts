@@ -7,7 +7,7 @@ import { addHsmOptions, type Selection } from '../selection.ts';
 export function registerShow(certificate: Command): void {
   const command = certificate
     .command('show')
-    .description('print the cluster’s certificate in PEM, for your CA to sign again; it may have expired');
+    .description('print the cluster’s certificate in PEM, even if it has expired');
   setAnswerAction(addHsmOptions(command), (options: Selection) =>
     withAnyHsm({ ...options, allowExpired: true }, async ({ connection: { peer } }) => ({
       data: { certificate: peer.clusterCertificate },
