@@ -37,6 +37,7 @@ test('status reports the processes, locations, uptime and versions', async () =>
     Started: '2026-01-15T12:00:00.000Z',
     UptimeSeconds: 90,
     Endpoint: 'http://127.0.0.1:4566',
+    Certificates: [],
     ClientRegion: 'us-east-1',
     DataFolder: data,
     Seal: { Kind: 'file', Path: `${data}/seal`, BesideData: true },

@@ -6,7 +6,6 @@
 import { verify, type X509Certificate } from 'node:crypto';
 import { bytes, FrameError, Reader, struct, text, Writer } from '../../wire/codec.ts';
 import {
-  certificateFingerprint,
   checkChain,
   checkIssuer,
   type HsmCertificate,
@@ -95,8 +94,8 @@ export function encodeReceipt(receipt: SignedReceipt): Buffer {
 }
 
 /**
- * Returns the statement if an HSM under the anchor signed it. `pinned`: the fingerprint of the certificate that the
- * cluster had at that time, because the customer's CA could also certify other clusters. `clusterKey`: the
+ * Returns the statement if an HSM under the anchor signed it. `pinned`: the fingerprint of the key in the
+ * cluster's certificate, because the customer's CA could also certify other clusters. `clusterKey`: the
  * fingerprint of the oldest cluster key that is trusted. Throws `untrusted`.
  */
 export function readReceipt(
@@ -106,8 +105,7 @@ export function readReceipt(
   clusterKey?: string,
 ): Statement {
   return readSigned(encoded, clusterKey, (chain, cluster, time) => {
-    if (pinned !== undefined && pinned !== certificateFingerprint(cluster))
-      throw untrusted(OF_ANOTHER_CLUSTER);
+    if (pinned !== undefined && pinned !== keyFingerprintOf(cluster)) throw untrusted(OF_ANOTHER_CLUSTER);
     return checkChain(chain, cluster, anchor, time);
   });
 }

@@ -1,7 +1,7 @@
 /** Receipts, checked before anything in them is shown. */
 
 import type { HsmPeer } from '../../../hsm/client/trust.ts';
-import { certificateFingerprint, parseCertificate } from '../../../hsm/protocol/chain.ts';
+import { keyFingerprintOf, parseCertificate } from '../../../hsm/protocol/chain.ts';
 import { HsmError } from '../../../hsm/protocol/errors.ts';
 import {
   type ExportStatement,
@@ -13,7 +13,7 @@ import { Failure } from '../../failure.ts';
 
 /**
  * Verifies a receipt against the trust anchor and returns its statement. If `cluster` (PEM) is given, only that cluster
- * certificate is accepted. Throws a Failure.
+ * certificate and its renewals are accepted. Throws a Failure.
  */
 export function readVerifiedReceipt(
   receipt: Buffer,
@@ -22,7 +22,7 @@ export function readVerifiedReceipt(
   clusterKey?: string,
 ): Statement {
   try {
-    const pinned = cluster === undefined ? undefined : certificateFingerprint(parseCertificate(cluster));
+    const pinned = cluster === undefined ? undefined : keyFingerprintOf(parseCertificate(cluster));
     return readReceipt(receipt, parseCertificate(anchor), pinned, clusterKey);
   } catch (error) {
     if (!(error instanceof HsmError)) throw error;

@@ -22,7 +22,7 @@ export function registerVerify(receipt: Command): void {
     .addOption(trustAnchorOption().makeOptionMandatory())
     .option(
       '--cluster-certificate <file>',
-      'what your CA signed for the cluster (customerHsmCertificate.crt): accept only this certificate',
+      'what your CA signed for the cluster (customerHsmCertificate.crt): accept only this certificate and its renewals',
       parsePath,
     )
     .option('--cluster-key <fingerprint>', 'refuse a receipt under an earlier cluster key', fingerprint)
