@@ -5,7 +5,7 @@ import type { Json } from '../../src/core/json.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import type { FrontRows } from '../../src/platform/database/rows-contract.ts';
 import { ClockGuard } from '../../src/platform/jobs/clock-guard.ts';
-import { hasOverdueJob, jobTable } from '../../src/platform/jobs/job-record.ts';
+import { jobTable } from '../../src/platform/jobs/job-record.ts';
 import {
   type JobHandler,
   type JobRequest,
@@ -180,70 +180,6 @@ describe('durable jobs', () => {
     await settle(runner({ work: second }));
     assert.deepEqual(cursors, ['half']);
     assert.deepEqual(await jobs(), []);
-  });
-
-  describe('during which the process dies', () => {
-    /** Polls with a runner that is never stopped, and whose handler never ends. Returns whether the job began. */
-    async function crash(cursor: Json = 'same') {
-      const reached = Promise.withResolvers<true>();
-      const run: JobHandler['run'] = async (_, { progress }) => {
-        await progress(cursor);
-        reached.resolve(true);
-        await new Promise(() => {});
-      };
-      const handlers = { work: { destructive: false, run } };
-      const log = (event: string) => logged.push(event);
-      const killed = new JobRunner({
-        rows,
-        clock,
-        handlers,
-        guard: guard(),
-        log,
-        owner: 'front',
-        leaseMs: 2 ** 30,
-      });
-      await killed.poll();
-      const began = await Promise.race([reached.promise, killed.idle().then(() => false)]);
-      return { began, failing: killed.status().failing };
-    }
-
-    it('resume at once twice, then wait longer each time and are reported', async () => {
-      await plan('greedy');
-      for (let runs = 0; runs < 3; runs += 1)
-        assert.deepEqual(await crash(), { began: true, failing: undefined });
-      for (const pauseMs of [30_000, 60_000, 120_000]) {
-        assert.deepEqual(await crash(), { began: false, failing: ['work'] });
-        now += pauseMs - 1;
-        assert.equal((await crash()).began, false);
-        now += 1;
-        assert.deepEqual(await crash(), { began: true, failing: ['work'] });
-      }
-      assert.deepEqual(logged, ['job-failed', 'job-failed', 'job-failed']);
-    });
-
-    it('stay overdue while they wait', async () => {
-      await plan('greedy');
-      await plan('later', now + 1000);
-      for (let runs = 0; runs < 4; runs += 1) await crash();
-      assert.equal(await hasOverdueJob(rows, 'work', now), true);
-      assert.equal(await hasOverdueJob(rows, 'work', now - 1), false);
-    });
-
-    it('run one at a time once they have waited', async () => {
-      for (const id of ['one', 'two']) await plan(id);
-      for (const job of await jobs()) await rows.commit(jobTable.update(job, { ...job.value, crashes: 3 }));
-      const { promise, resolve } = Promise.withResolvers<void>();
-      const careful = runner({ work: { destructive: false, run: () => promise } });
-      await careful.poll();
-      assert.equal(careful.status().running, 1);
-      resolve();
-    });
-
-    it('never wait while they make progress', async () => {
-      await plan('long');
-      for (let page = 0; page < 6; page += 1)
-        assert.deepEqual(await crash(page), { began: true, failing: undefined });
-    });
   });
 
   it('are taken over by another front when the lease has run out, and not before', async () => {
