@@ -81,7 +81,10 @@ async function refuseTooLarge(
     const session = reader.u64();
     await queues.run(() => application.session(session).operations.delete(kind), String(session));
   }
-  throw new CallError(kind ? 'CKR_DATA_LEN_RANGE' : 'CKR_DEVICE_MEMORY', 'one call takes 16 MiB at most');
+  throw new CallError(
+    kind ? 'CKR_DATA_LEN_RANGE' : 'CKR_DEVICE_MEMORY',
+    'one call takes 16 MiB at most, or 4 MiB while many large ones run',
+  );
 }
 
 export const signatureOf = (values: readonly { readonly signature: string }[]): string =>

@@ -3,6 +3,7 @@
  * library encodes PKCS #10 and X.509; the signatures are ECDSA P-256 with SHA-256 (RFC 5758, section 3.2).
  */
 import { createPublicKey, generateKeyPairSync, type KeyObject, sign, X509Certificate } from 'node:crypto';
+import { createSecureContext } from 'node:tls';
 import { CertificationRequest, CertificationRequestInfo } from '@peculiar/asn1-csr';
 import { AsnConvert } from '@peculiar/asn1-schema';
 import { AlgorithmIdentifier, Certificate, type Name, SubjectPublicKeyInfo } from '@peculiar/asn1-x509';
@@ -126,6 +127,7 @@ export function checkClusterCertificate(key: KeyObject, certificate: string, tru
   const example = hsmCertificate(hsmKey, subject, 'active', key, certificate);
   try {
     checkChain([new X509Certificate(example)], cluster, anchor);
+    requireUsableInTls(certificate, cluster);
   } catch (error) {
     throw refuse((error as Error).message);
   }
@@ -143,6 +145,7 @@ export function checkRenewal(first: string, given: Certification): Certification
     if (!cluster.publicKey.equals(publicKey) || cluster.subject !== subject)
       throw refuse("the certificate does not have the key and the subject of the cluster's certificate");
     requireAnchor(cluster, anchor);
+    requireUsableInTls(first, cluster);
     if (!isValidChain([], cluster, anchor, Date.now())) throw refuse(NOT_VALID_NOW);
     const [certificate, trustAnchor] = [cluster.toString(), anchor.toString()];
     if (Math.max(certificate.length, trustAnchor.length) > MAX_PEM_LENGTH)
@@ -151,6 +154,22 @@ export function checkRenewal(first: string, given: Certification): Certification
   } catch (error) {
     throw refuse((error as Error).message);
   }
+}
+
+/**
+ * Throws unless a client would find `cluster` in a handshake, as the issuer of the certificates that were issued under
+ * `first`. Otherwise no client could connect again, not even to replace it.
+ */
+function requireUsableInTls(first: string, cluster: X509Certificate): void {
+  const key = newKey();
+  // Neither check verifies the signature, so the example can sign itself.
+  const example = hsmCertificate(key, { clusterId: 'cluster', hsmId: 'hsm' }, 'active', key, first);
+  if (!new X509Certificate(example).checkIssued(cluster))
+    throw new Error(
+      'the certificate cannot issue those of HSMs: leave out its key usage, or add keyCertSign',
+    );
+  const pem = key.export({ type: 'pkcs8', format: 'pem' });
+  createSecureContext({ key: pem, cert: example + cluster.toString(), minVersion: 'TLSv1.3' });
 }
 
 function issue(

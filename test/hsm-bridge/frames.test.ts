@@ -146,7 +146,9 @@ test('calls of 4 MiB succeed, and one that is too large fails alone and is logge
     assert.equal(await app.result('C_EncryptInit', session, mechanism(CKM.AES_ECB), key), 'CKR_OK');
     assert.equal(await app.result('C_Encrypt', session, data, ROOMY), expected);
   }
-  assert.ok(log.includes('C_Digest returned CKR_DATA_LEN_RANGE: one call takes 16 MiB at most'));
+  assert.ok(
+    log.some((line) => line.startsWith('C_Digest returned CKR_DATA_LEN_RANGE: one call takes 16 MiB')),
+  );
   log.length = 0;
 });
 

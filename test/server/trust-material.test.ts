@@ -1,5 +1,6 @@
 /** Every kind of trust material is reported when it expires, and can be replaced. */
 import assert from 'node:assert/strict';
+import { generateKeyPairSync } from 'node:crypto';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -24,6 +25,7 @@ interface Kind {
   readonly needs?: 'reload' | 'restart';
 }
 
+const OTHER_ALGORITHM = generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' });
 const xks = { xksListen: 'localhost:1', tls: 'auto' };
 const bucket = (name: string, file: string) => ({
   [name]: 's3://bucket',
@@ -103,7 +105,13 @@ for (const [use, { flags, query, needs }] of Object.entries(kinds))
     assert.deepEqual(problemsIn(401), [use === 'api' ? 'CertificateUnusable' : 'CertificateExpired']);
 
     if (needs === undefined)
-      for (const damage of [() => install(-1), () => writeFileSync(file, '')]) {
+      for (const damage of [
+        () => install(-1),
+        () => writeFileSync(file, ''),
+        ...(['api', 'xks', 'database'].includes(use)
+          ? [() => writeFileSync(file, certificate(3000).cert + OTHER_ALGORITHM)]
+          : []),
+      ]) {
         damage();
         trust.refresh();
         assert.deepEqual(problemsIn(0), ['CertificateRejected']);

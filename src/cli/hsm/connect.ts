@@ -2,6 +2,7 @@
 import { addressText } from '../../hsm/client/address.ts';
 import { HsmConnection } from '../../hsm/client/connection.ts';
 import type { Trust } from '../../hsm/client/trust.ts';
+import { IS_LOCKED, NOT_VALID_NOW } from '../../hsm/protocol/chain.ts';
 import { HsmError } from '../../hsm/protocol/errors.ts';
 import { hsmStates } from '../../hsm/protocol/values.ts';
 import { Failure } from '../failure.ts';
@@ -74,8 +75,17 @@ async function connectToAny(selection: Selection): Promise<ConnectedHsm> {
       failures.push(error);
     }
   }
-  throw new Failure(failures.map(({ message }) => message).join('\n'), undefined, failures.at(-1)?.cause);
+  throw new Failure(
+    failures.map(({ message }) => message).join('\n'),
+    undefined,
+    (failures.find(isTemporary) ?? failures.at(-1))?.cause,
+  );
 }
+
+/** Whether the HSM is down, locked or expired, so that a later attempt may succeed. */
+export const isTemporary = ({ cause }: Failure): boolean =>
+  cause instanceof HsmError &&
+  (cause.code === 'unavailable' || [IS_LOCKED, NOT_VALID_NOW].includes(cause.message));
 
 /** Runs `work` on every selected HSM in turn, also on locked ones, and continues after a failure. */
 export async function withEachHsm<T>(

@@ -5,14 +5,13 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
 import { TokenBucket } from '../../core/token-bucket.ts';
 import { addressText } from '../../hsm/client/address.ts';
-import { IS_LOCKED, NOT_VALID_NOW } from '../../hsm/protocol/chain.ts';
-import { HsmError } from '../../hsm/protocol/errors.ts';
 import { serveApplication } from '../../hsm-bridge/bridge.ts';
 import { BridgedCluster } from '../../hsm-bridge/cluster.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { chooseSocketPath, listenPrivately } from '../local-socket.ts';
+import { askServer } from '../operator-client.ts';
 import { print, printJson, printNotice, quoteForShell } from '../output.ts';
-import { connectToHsm, withAnyHsm } from './connect.ts';
+import { connectToHsm, isTemporary, withAnyHsm } from './connect.ts';
 import { addHsmOptions, type Selection, targetsOf } from './selection.ts';
 
 interface Options extends Selection {
@@ -61,10 +60,11 @@ export function registerPkcs11(hsm: Command): void {
 async function waitForCluster(given: Selection): Promise<BridgedCluster> {
   let reported = '';
   for (;;) {
+    const wasDown = await isServerDown(given);
     try {
       return await openCluster(given);
     } catch (error) {
-      if (!(error instanceof Failure && isTemporary(error.cause))) throw error;
+      if (!(error instanceof Failure && (wasDown || isTemporary(error)))) throw error;
       if (error.message !== reported) printNotice(`lockholm: waiting for an HSM. ${error.message}`);
       reported = error.message;
       await delay(RETRY_MS);
@@ -72,9 +72,11 @@ async function waitForCluster(given: Selection): Promise<BridgedCluster> {
   }
 }
 
-const isTemporary = (cause: unknown): boolean =>
-  cause instanceof HsmError &&
-  (cause.code === 'unavailable' || [IS_LOCKED, NOT_VALID_NOW].includes(cause.message));
+/** Whether the addresses must come from a server that has not started yet. */
+const isServerDown = async ({ hsm, clusterId, data }: Selection): Promise<boolean> =>
+  hsm === undefined &&
+  clusterId !== undefined &&
+  (await askServer(data, 'ListHsmClusters', {})) === undefined;
 
 /** Rejects with a Failure unless an HSM can be used now. All others must then belong to the same cluster. */
 async function openCluster(given: Selection): Promise<BridgedCluster> {
@@ -110,15 +112,22 @@ async function serveSocket(cluster: BridgedCluster, options: Options): Promise<v
   if (LISTEN_PID === String(process.pid) && LISTEN_FDS === '1' && options.socket === undefined) {
     await once(server.listen({ fd: ACTIVATED_FD }), 'listening');
     printNotice(`lockholm: ${cluster.id} is served on the socket from systemd.`);
-  } else await createSocket(server, cluster, options);
+  } else await createSocket(server, cluster, options, clients);
   await stopped;
   server.close();
   for (const client of clients) client.destroy();
 }
 
-async function createSocket(server: Server, { id }: BridgedCluster, options: Options): Promise<void> {
+async function createSocket(
+  server: Server,
+  { id }: BridgedCluster,
+  options: Options,
+  clients: ReadonlySet<Socket>,
+): Promise<void> {
   const path = await chooseSocketPath(id, options.socket);
   await listenPrivately(server, path, { owner: options.socketOwner, group: options.socketGroup });
+  // Until now, the socket had the group of this process.
+  if (options.socketGroup !== undefined) for (const client of clients) client.destroy();
   const address = `unix:path=${path.split('/').map(encodeURIComponent).join('/')}`;
   const [module] = globSync(MODULE_FOLDERS.map((folder) => `${folder}/${MODULE}`));
   if (options.json) printJson({ ClusterId: id, Socket: path, Address: address, Module: module });

@@ -15,6 +15,8 @@ const KEPT_SIZE = 128;
 /** Reading pauses while this many calls are unanswered, or while their requests have this many bytes. */
 const MAX_CALLS = 64;
 const MAX_PENDING = 4 * 1024 * 1024;
+/** All clients share this many bytes for larger requests, because a client needs no login to send one. */
+let freeForLarge = 256 * 1024 * 1024;
 
 /** Returns the body of the reply. If `isTooLarge`, `body` is only the start of the request. It MUST NOT reject. */
 export type Answer = (body: Buffer, isTooLarge: boolean) => Promise<Buffer>;
@@ -30,6 +32,21 @@ export function serveStream(
   let [calls, bytes] = [0, 0];
   /** The bytes of a request that is too large which have yet to be discarded. */
   let unwanted = 0;
+  /** This client's part of `freeForLarge`. It is released when the request is answered. */
+  let reserved = 0;
+  let isAdmitted: boolean | undefined;
+
+  const admit = (size: number): boolean => {
+    if (size <= MAX_PENDING) return true;
+    if (size > Math.min(MAX_REQUEST, freeForLarge)) return false;
+    freeForLarge -= size;
+    reserved += size;
+    return true;
+  };
+  const release = (): void => {
+    freeForLarge += reserved;
+    reserved = 0;
+  };
 
   const start = async (run: Answer, number: number, body: Buffer, isTooLarge: boolean): Promise<void> => {
     calls += 1;
@@ -43,6 +60,7 @@ export function serveStream(
     if (output.writable) output.write(frame);
     calls -= 1;
     bytes -= body.length;
+    if (bytes < MAX_PENDING && header === null) release();
     readFrames();
   };
 
@@ -69,16 +87,18 @@ export function serveStream(
       if (header === null) return;
       const options = header.readUInt32BE(4);
       const size = options + header.readUInt32BE(8);
-      const frame = read(size > MAX_REQUEST ? KEPT_SIZE : size);
+      isAdmitted ??= admit(size);
+      const frame = read(isAdmitted ? size : KEPT_SIZE);
       if (frame === null) return;
       unwanted = size - frame.length;
       void start(answer, header.readUInt32BE(0), frame.subarray(options), unwanted > 0);
       header = null;
+      isAdmitted = undefined;
     }
   };
 
   const end = (): void => void input.destroy();
-  input.on('readable', readFrames).on('end', end).on('error', end);
+  input.on('readable', readFrames).on('end', end).on('error', end).on('close', release);
   output.on('drain', readFrames).on('error', end);
   return new Promise((resolve) => input.once('close', () => resolve()));
 }

@@ -1,6 +1,5 @@
 /** The sources of the certificates with which the server listens. */
 
-import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { DAY_MS } from '../../core/clock.ts';
 import { FIRST_ACCOUNT } from '../../core/ids.ts';
 import { certificateFiles, type TrustSource } from '../../platform/files/trust/material.ts';
@@ -36,18 +35,7 @@ export async function apiCertificate(settings: Settings): Promise<TrustSource<Tl
 }
 
 /** `flag` begins the names of the two settings. */
-export function serverFiles(flag: string, cert: string, key: string): TrustSource<TlsCertificate> {
-  const files = certificateFiles(`${flag}-cert ${cert} and ${flag}-key ${key}`, cert, key, 'servers');
-  return {
-    ...files,
-    check(certificate) {
-      const validity = files.check(certificate);
-      // That check accepts a key of another algorithm, with which every handshake would fail.
-      if (!new X509Certificate(certificate.cert).checkPrivateKey(createPrivateKey(certificate.key)))
-        throw new Error('the key file does not contain the key of the certificate');
-      return validity;
-    },
-  };
-}
+export const serverFiles = (flag: string, cert: string, key: string): TrustSource<TlsCertificate> =>
+  certificateFiles(`${flag}-cert ${cert} and ${flag}-key ${key}`, cert, key, 'servers');
 
 const isAny = (host: string): boolean => host === '0.0.0.0' || host === '::';

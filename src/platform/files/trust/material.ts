@@ -3,6 +3,7 @@
  * only at its start fails months later, although the files were renewed in time. So it is read again every two seconds.
  * A new version is used for new connections if it is valid. Otherwise the previous one stays, and `rejection` says why.
  */
+import { createPublicKey, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
@@ -110,8 +111,10 @@ export const certificateFiles = (
     const { cert, key } = certificate;
     // Throws if one of them is not PEM, or the key belongs to another certificate.
     createSecureContext(certificate);
-    // That check accepts an empty key, which occurs midway through a renewal.
-    if (key === '') throw new Error('the key file does not contain the key of the certificate');
+    // That check accepts an empty key, and one of another algorithm. Both occur midway through a renewal.
+    const block = key.split(/(?=-----BEGIN )/).find((each) => each.includes('PRIVATE KEY-----'));
+    if (block === undefined || !createPublicKey(block).equals(new X509Certificate(cert).publicKey))
+      throw new Error('the key file does not contain the key of the certificate');
     return new Validity(cert, purpose);
   },
 });
