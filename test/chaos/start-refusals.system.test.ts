@@ -197,7 +197,7 @@ describe('a start is refused, and nothing is overwritten, when', () => {
       db.prepare(sql).run(...values);
       db.close();
     };
-    inStore('INSERT INTO outbox (event_id, envelope, body) VALUES (?, ?, ?)', id, envelope, body);
+    inStore("INSERT INTO outbox (event_id, envelope, body, mac) VALUES (?, ?, ?, x'')", id, envelope, body);
     const before = contents(join(path, 'journal'));
     const { status, stderr } = serve(path);
     assert.equal(status, 1, stderr);
