@@ -185,6 +185,9 @@ test('exports are complete if the host ends while the last HSM is removed', asyn
 
 test('a removed receipt of which the server has no record makes the exports unknown', async (t) => {
   alice.close();
+  // The earlier tests have used up the quota of clusters.
+  await hsm.call('DeleteCluster', { ClusterId: id });
+  await hsm.runJobs();
   await begin();
   const [key, aes] = [await make('data'), await make('wrap')];
   const cluster = await stored();
