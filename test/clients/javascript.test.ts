@@ -142,7 +142,7 @@ describe('a key', () => {
     );
     firstMaterial = decrypted.KeyMaterialId;
     assert.deepEqual(Buffer.from(decrypted.Plaintext ?? []), plaintext);
-    for (const EncryptionContext of [undefined, {}, { ...context, more: '' }, { purpose: 'test' }]) {
+    for (const EncryptionContext of [undefined, {}, { ...context, more: 'one' }, { purpose: 'test' }]) {
       await fails(
         kms.send(
           new DecryptCommand({
