@@ -31,7 +31,7 @@ test('the flags allow only reading the source of an HSM and of its packages', ()
       /\/(?:src\/(?:core|wire|engine|hsm|pkcs11\/constants\.ts)|package\.json|node_modules\/[@a-z0-9/-]+)$/,
     );
   }
-  assert.equal(readable.filter((path) => path.includes('/src/')).length, 4);
+  assert.equal(readable.filter((path) => path.includes('/src/')).length, 5);
 });
 
 test('an HSM ends when its host ends', {

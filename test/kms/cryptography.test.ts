@@ -66,11 +66,17 @@ test('a wrong, missing or extra context pair is refused', async () => {
     Plaintext: plain,
     EncryptionContext: { a: 'b' },
   });
-  for (const EncryptionContext of [undefined, {}, { a: 'B' }, { A: 'b' }, { a: 'b', c: '' }, { ab: '' }]) {
+  for (const EncryptionContext of [undefined, {}, { a: 'B' }, { A: 'b' }, { a: 'b', c: 'd' }]) {
     const error = await kms.error('Decrypt', { CiphertextBlob, EncryptionContext });
     assert.equal(error.code, 'InvalidCiphertextException');
     assert.equal(error.wireMessage, undefined);
   }
+  // AWS calls a context with an empty value invalid.
+  for (const EncryptionContext of [{ a: 'b', c: '' }, { ab: '' }])
+    assert.equal(
+      (await kms.error('Decrypt', { CiphertextBlob, EncryptionContext })).code,
+      'ValidationException',
+    );
 });
 
 test('a KeyId that disagrees with the ciphertext is an IncorrectKeyException', async () => {

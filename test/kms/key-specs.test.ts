@@ -149,9 +149,17 @@ for (const bits of [224, 256, 384, 512])
     const MacAlgorithm = `HMAC_SHA_${bits}`;
     const Mac = createHmac(`sha${bits}`, material).update(Message).digest();
     const made = await kms.call('GenerateMac', { KeyId, Message, MacAlgorithm });
-    assert.deepEqual({ ...made, Mac: Buffer.from(made.Mac) }, { KeyId: Arn, Mac, MacAlgorithm });
+    assert.deepEqual(
+      { ...made, Mac: Buffer.from(made.Mac) },
+      { KeyId: Arn, KeyOrigin: 'EXTERNAL', Mac, MacAlgorithm },
+    );
     const verify = { KeyId, Message, Mac, MacAlgorithm };
-    assert.deepEqual(await kms.call('VerifyMac', verify), { KeyId: Arn, MacValid: true, MacAlgorithm });
+    assert.deepEqual(await kms.call('VerifyMac', verify), {
+      KeyId: Arn,
+      KeyOrigin: 'EXTERNAL',
+      MacValid: true,
+      MacAlgorithm,
+    });
     for (const wrong of [Mac.subarray(1), Buffer.concat([Mac, Buffer.of(0)]), Buffer.alloc(Mac.length)])
       assert.equal((await kms.error('VerifyMac', { ...verify, Mac: wrong })).code, 'KMSInvalidMacException');
     const uses = (await kms.events()).at(-1)?.envelope.uses;
