@@ -32,7 +32,7 @@ const lacks = (value: unknown, ...members: readonly string[]): boolean =>
 /** A delete marker has no `generation`. */
 const isEarlierObject = (row: JsonObject): boolean => 'generation' in row && lacks(row, 'gmac', 'earlier');
 
-/** By table, whether a row has a form that commit 3af76ff0 never writes. */
+/** Each table's test returns true for a row in a form that commit 3af76ff0 never writes. */
 const isEarlier: Readonly<Record<string, (row: JsonObject) => boolean>> = {
   bucket: (row) => lacks(row, 'hasDefaultEncryption'),
   object: isEarlierObject,

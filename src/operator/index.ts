@@ -1,4 +1,4 @@
-/** What concerns the server as a whole: its status, clock and settings, accounts, custodians and custody reports. */
+/** This subsystem covers the whole server: its status, clock and settings, accounts, custodians and custody reports. */
 
 import { declarationTable } from '../custody/declarations.ts';
 import { nodeHostTable } from '../custody/node-hosts.ts';

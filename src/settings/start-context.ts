@@ -1,4 +1,4 @@
-/** What the front gives to every step of its start. */
+/** The front gives these values to every step of its start. */
 
 import type { Clock } from '../core/clock.ts';
 import type { Log } from '../core/log.ts';

@@ -1,4 +1,4 @@
-/** What the collector is asked: a subject, and what is known about its keys and its history. */
+/** A question to the collector has a subject, and the known facts about its keys and its history. */
 
 import type { Disk } from '../../services/ec2/index.ts';
 import type { StoredBucket } from '../../services/s3/index.ts';

@@ -1,4 +1,4 @@
-/** What the custody report needs from a running server. */
+/** The parts of a running server that the custody report uses. */
 
 import type { WhatIf } from '../../core/shapes/lockholm.ts';
 import type { Journal } from '../../platform/audit/contract.ts';

@@ -10,7 +10,7 @@ const MAX_VERSION = 1;
 const HEADER_SIZE = 12;
 /** The maximum size of the options and body of a request, in bytes: 16 MiB of data, and the other arguments. */
 export const MAX_REQUEST = 16 * 1024 * 1024 + 1024;
-/** Of a larger request, only this much is kept, which names the function and the session. */
+/** An oversized request is cut to this length, which still names the function and the session. */
 const KEPT_SIZE = 128;
 /** Reading pauses while this many calls are unanswered, or while their requests have this many bytes. */
 const MAX_CALLS = 64;

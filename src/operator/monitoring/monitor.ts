@@ -7,7 +7,7 @@ import type { RunningSubsystem, Subsystem } from '../../platform/service/subsyst
 
 export interface Problem extends ProblemText {
   readonly kind: string;
-  /** What was observed. */
+  /** The detector's description of the problem. */
   readonly detail: string;
 }
 

@@ -38,7 +38,7 @@ export async function findSessionSigner(
   return { caller: sessionCaller(claims, source.value), userMac: source.mac };
 }
 
-/** What the verifiers of both signature versions need. */
+/** The parts that the verifiers of both signature versions use. */
 export interface SignatureParts {
   readonly rows: Rows;
   readonly engine: Engine;
