@@ -2,13 +2,17 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { afterEach, beforeEach, describe, test } from 'node:test';
+import type { ListenerLimits } from '../../src/platform/api/http/listener.ts';
 import { signedHeaders } from '../auth/signing.ts';
 import { accessKeyId, secret } from '../auth/world.ts';
 import { overwriteRow } from '../support/rows.ts';
 import { startServer, type TestServer } from './server.ts';
 
-const limits = { headersMs: 400, requestMs: 800, headerBytes: 8192 };
+const limits = { headerBytes: 8192 };
+/** Only tests of timeouts use these, because a busy machine would trip them in any other test. */
+const impatient = { headersMs: 400, requestMs: 800 };
 const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
+const REQUEST_ID = /\r\nx-amzn-RequestId: [0-9a-f]{8}-[0-9a-f-]{27}\r\n/;
 
 describe('the listener', () => {
   let server: TestServer;
@@ -22,6 +26,10 @@ describe('the listener', () => {
     await server.close();
   });
 
+  const restart = async (others: Partial<ListenerLimits>): Promise<void> => {
+    await server.close();
+    server = await startServer({ ...limits, ...others });
+  };
   const open = async (): Promise<Socket> => {
     const socket = connect(server.port, '127.0.0.1');
     socket.setEncoding('latin1').on('error', () => undefined);
@@ -68,13 +76,12 @@ describe('the listener', () => {
     for (const [text, status] of [
       ['nonsense\r\n\r\n', 400],
       [`GET / HTTP/1.1\r\nA: ${'x'.repeat(9000)}\r\n\r\n`, 431],
-      ['GET / HTTP/1.1\r\nHost: a\r\n', 408],
       ['GET /healthz HTTP/1.1\r\n\r\n', 400],
       ['CONNECT a:443 HTTP/1.1\r\nHost: a:443\r\n\r\n', 405],
     ] as const) {
       const answer = await raw(text);
       assert.match(answer, new RegExp(`^HTTP/1\\.1 ${status} `));
-      assert.match(answer, /\r\nx-amzn-RequestId: [0-9a-f]{8}-[0-9a-f-]{27}\r\n/);
+      assert.match(answer, REQUEST_ID);
     }
   });
 
@@ -153,8 +160,7 @@ describe('the listener', () => {
   });
 
   test('sends heartbeats during a long operation', async () => {
-    await server.close();
-    server = await startServer({ ...limits, heartbeatMs: 100 });
+    await restart({ heartbeatMs: 100 });
     const gate = Promise.withResolvers<void>();
     server.notes.gate = gate.promise;
     const socket = await open();
@@ -219,6 +225,7 @@ describe('the listener', () => {
   });
 
   test('a client that does not read its response is disconnected, however the call arrived', async () => {
+    await restart(impatient);
     const Text = 'x'.repeat(16 * 1024 * 1024);
     await overwriteRow(server.world.rows, 'setting', 'long', { Text });
     const body = '{"Name":"long"}';
@@ -229,7 +236,7 @@ describe('the listener', () => {
       if (cut > 0) socket.write(call.slice(0, cut));
       if (cut > 0) await new Promise((next) => setTimeout(next, 20));
       socket.write(call.slice(cut));
-      await new Promise((next) => setTimeout(next, 4 * limits.requestMs));
+      await new Promise((next) => setTimeout(next, 4 * impatient.requestMs));
       assert.ok((await rest(socket).catch(() => '')).length < Text.length);
     }
   });
@@ -245,9 +252,8 @@ describe('the listener', () => {
   });
 
   test('a pipelined request does not run before the previous response is sent', async () => {
-    await server.close();
     // With a connection limit, an unauthenticated client is disconnected after its first response.
-    server = await startServer({ ...limits, connections: 10 });
+    await restart({ connections: 10 });
     await raw(
       'GET /unknown HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\nExpect: 100-continue\r\n\r\nx'.repeat(3),
     );
@@ -255,10 +261,10 @@ describe('the listener', () => {
   });
 
   test('an idle connection is closed, before its first call and after', async () => {
-    await server.close();
-    server = await startServer({ ...limits, keepAliveMs: 300 });
-    const body = '{"Name":"a"}';
+    await restart(impatient);
     assert.equal(await raw(''), '');
+    await restart({ keepAliveMs: 300 });
+    const body = '{"Name":"a"}';
     const answer = await raw(`POST / HTTP/1.1\r\n${signed('GetNote', body)}\r\n${body}`);
     assert.match(answer, /\r\nKeep-Alive: timeout=0\.3\r\n/);
   });
@@ -305,11 +311,15 @@ describe('the listener', () => {
   });
 
   test('slow headers and bodies time out', async () => {
+    await restart(impatient);
     const slow = await Promise.all([
       raw('POST / HTTP/1.1\r\nHost: a\r\n'),
       raw('POST / HTTP/1.1\r\nHost: a\r\nX-Amz-Target: Notes.GetNote\r\nContent-Length: 5\r\n\r\n{'),
     ]);
-    for (const text of slow) assert.match(text, /^HTTP\/1\.1 408 /);
+    for (const text of slow) {
+      assert.match(text, /^HTTP\/1\.1 408 /);
+      assert.match(text, REQUEST_ID);
+    }
   });
 
   test('a client that disconnects in mid-request does not affect the server', async () => {
@@ -322,6 +332,8 @@ describe('the listener', () => {
   test('draining finishes requests in flight, then closes', async () => {
     const { promise, resolve } = Promise.withResolvers<void>();
     server.notes.gate = promise;
+    // Connections are accepted in order, so this one is the server's by the time that the calls have begun.
+    const idleClosed = once(await open(), 'close');
     const waiting = server.call('Wait', { Name: 'a' });
     const body = '{"Name":"a"}';
     const call = `POST / HTTP/1.1\r\n${signed('Wait', body)}\r\n${body}`;
@@ -334,9 +346,7 @@ describe('the listener', () => {
         eagerly += chunk;
       });
     eager.write(call);
-    const idle = await open();
-    const idleClosed = once(idle, 'close');
-    while (!(await accepted(server))) await new Promise((next) => setTimeout(next, 5));
+    while (server.notes.waits < 2) await new Promise((next) => setTimeout(next, 5));
     const drained = server.listener.drain(5000);
     await idleClosed;
     await assert.rejects(server.send('GET', '/healthz', {}), { code: 'ECONNREFUSED' });
@@ -347,11 +357,8 @@ describe('the listener', () => {
     while (eager.bytesRead === 0) await new Promise(setImmediate);
     eager.write(call);
     await drained;
-    if (!eager.closed) await once(eager.end(), 'close');
+    if (!eager.closed) await new Promise((closed) => eager.end().once('close', closed));
     assert.equal(eagerly.split('HTTP/1.1 ').length, 2);
     assert.equal((await server.events()).filter(({ name }) => name === 'Wait').length, 2);
   });
 });
-
-/** True once a call has reached its operation: the signing key was asked for. */
-const accepted = async (server: TestServer): Promise<boolean> => server.world.engine.derived > 0;

@@ -45,6 +45,8 @@ export class Notes {
   conflicts = 0;
   /** Holds `Wait` and `Upload` until resolved. */
   gate: Promise<void> = Promise.resolve();
+  /** The number of calls of `Wait` that have begun. */
+  waits = 0;
 
   constructor(rows: Rows) {
     this.#rows = rows;
@@ -77,6 +79,7 @@ export class Notes {
         throw new TypeError('after the commit');
       }),
       this.#operation('Wait', output, true, async () => {
+        this.waits += 1;
         await this.gate;
         return { Text: 'done' };
       }),

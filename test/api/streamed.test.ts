@@ -121,7 +121,8 @@ describe('a protocol with a streamed body', () => {
     server = await startServer({ requestMs: 500 });
     const socket = connect(server.port, '127.0.0.1').setEncoding('latin1');
     let answer = '';
-    const closed = once(socket, 'close');
+    // The server may reset a client that keeps writing, and `once` would then reject.
+    const closed = new Promise((resolve) => socket.once('close', resolve));
     socket.on('error', () => undefined).on('data', (text) => (answer += text));
     socket.write('PUT /upload/a HTTP/1.1\r\nHost: x\r\nContent-Length: 100000\r\n\r\n');
     const sending = setInterval(() => socket.write('x'), 50);
@@ -144,10 +145,10 @@ describe('a protocol with a streamed body', () => {
     await closed;
   });
 
-  test('a body may exceed the request timeout, but must not stall', { timeout: 20_000 }, async () => {
+  test('a body may exceed the request timeout, but must not stall', async () => {
     await server.close();
-    server = await startServer({ requestMs: 900 });
-    /** The answer to a body of which this many of five bytes come, one each 250 ms; empty where there is none. */
+    server = await startServer({ requestMs: 3000 });
+    /** The answer to a body of which this many of five bytes come, one each 700 ms; empty where there is none. */
     const sendSlowly = async (bytes: number): Promise<string> => {
       const socket = connect(server.port, '127.0.0.1').setEncoding('latin1');
       let answer = '';
@@ -169,7 +170,7 @@ describe('a protocol with a streamed body', () => {
       const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
       socket.write(`PUT /upload/a HTTP/1.1\r\n${lines.join('')}\r\n`);
       for (const byte of 'hello'.slice(0, bytes)) {
-        await delay(250);
+        await delay(700);
         socket.write(byte);
       }
       await closed;

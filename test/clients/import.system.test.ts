@@ -142,7 +142,7 @@ test('material that expired while the server was down is refused at once, and er
   const kms = client(first);
   const { KeyId = '' } = (await kms.createKey({ Origin: 'EXTERNAL' })).KeyMetadata ?? {};
   const input = await wrapped(kms, KeyId, randomBytes(32), 'RSAES_OAEP_SHA_256');
-  const ValidTo = new Date(Date.now() + 2000);
+  const ValidTo = new Date(Date.now() + 6000);
   await kms.importKeyMaterial({ ...input, ValidTo });
   const { CiphertextBlob } = await kms.encrypt({ KeyId, Plaintext: Buffer.from('x') });
   kms.destroy();

@@ -194,10 +194,10 @@ test('every call succeeds when socket pairs break at any point', async () => {
     far.fast?.destroy();
   }
   const before = answered;
-  await sleep(20);
+  const working = Promise.all(users);
+  while (answered === before) await Promise.race([sleep(5), working]);
   running = false;
-  await Promise.all(users);
-  assert.ok(answered > before);
+  await working;
 });
 
 const garbage: readonly [string, Buffer][] = [

@@ -6,7 +6,7 @@ import { rmSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { after, before, test } from 'node:test';
+import { after, before, type TestContext, test } from 'node:test';
 import { proveUnlockCode } from '../../src/hsm/client/unlock.ts';
 import { readAuditLine } from '../../src/hsm/protocol/audit.ts';
 import { formatCode } from '../../src/hsm/unlock/code.ts';
@@ -51,6 +51,12 @@ async function local(): Promise<LocalHsm> {
   return made;
 }
 
+/** Stops the clock of the limits, because a slow machine would regain attempts while it hashes. */
+function stopClock(t: TestContext): void {
+  const now = performance.now();
+  t.mock.method(performance, 'now', () => now);
+}
+
 const from = (source: string, hasUnlockCode = false) => ({ source, hasUnlockCode });
 const guesses = (users: Users, name: string, source: string, count: number): Promise<string[]> =>
   Promise.all(
@@ -59,8 +65,9 @@ const guesses = (users: Users, name: string, source: string, count: number): Pro
 const enters = (users: Users, source: string): Promise<string> =>
   refusal(users.authenticate('admin', 'admin-password', from(source)));
 
-test('wrong passwords delay only logins from the same address', async () => {
+test('wrong passwords delay only logins from the same address', async (t) => {
   const made = await local();
+  stopClock(t);
   const { users, hsm: unlocked } = made.machine.unlocked;
   const answers: string[][] = [];
   for (const name of ['admin', 'nobody']) {
@@ -87,9 +94,7 @@ test('wrong passwords delay only logins from the same address', async () => {
 
 test('all unknown addresses share a limit, which does not apply to known ones', async (t) => {
   const made = await local();
-  // A slow machine would otherwise regain attempts while it hashes.
-  const now = performance.now();
-  t.mock.method(performance, 'now', () => now);
+  stopClock(t);
   const { users } = made.machine.unlocked;
   assert.equal(await enters(users, 'known'), 'done');
   const work = await stretched(() =>

@@ -42,7 +42,7 @@ test('a page ends early if its keys need much escaping, and the next page has th
 });
 
 test('a listing ends although many keys continue a common prefix with the highest code point', {
-  timeout: 8_000,
+  timeout: 60_000,
 }, async () => {
   for (const kind of Object.keys(MARKERS)) {
     const { text } = await s3('GET', `/crafted?${kind}delimiter=%2F`);

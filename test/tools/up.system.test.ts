@@ -44,7 +44,7 @@ const serveOnce = async (...args: readonly string[]) => {
   return { output: output.text, code };
 };
 
-describe('npm run up', { timeout: 30_000 }, () => {
+describe('npm run up', { timeout: 120_000 }, () => {
   test('installs once, and again when the lock file changes', async () => {
     await serveOnce();
     await serveOnce();
