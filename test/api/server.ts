@@ -112,7 +112,7 @@ export async function startServer(
     log,
     unready,
     // A busy machine must not turn an ordinary call into a long operation.
-    limits: { earlyAnswerMs: 600_000, heartbeatMs: 600_000, ...limits },
+    limits: { earlyAnswerMs: 600_000, ...limits },
   });
   const port = assertDefined(await listener.listen({ host: '127.0.0.1', port: 0 }), 'port');
   const operatorSocket = join(folder, 'operator.sock');
