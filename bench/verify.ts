@@ -3,7 +3,10 @@
  * Usage: npm run bench:verify -- [ENTRIES]. Fails if a million entries need 30 s, or if the command needs 300 MiB.
  */
 import { spawnSync } from 'node:child_process';
+import { bundlesInFolder } from '../src/log/tree/bundle-store.ts';
 import { Leaves } from '../src/log/tree/leaves.ts';
+import { readRecord } from '../src/log/tree/stored-tree.ts';
+import { Tiles } from '../src/log/tree/tiles.ts';
 import { ServerTree } from '../src/log/tree/tree.ts';
 import { lockholmEvent } from '../src/platform/audit/lockholm-event.ts';
 import { engineAuthenticator } from '../src/platform/database/engine-authenticator.ts';
@@ -19,9 +22,11 @@ const { data, parts, rows, store, journal } = lone.node;
 const { engine } = lone.engines;
 const leaves = new Leaves(journal);
 const treeRows = await openRows(store, engineAuthenticator(engine), { cacheRows: 1 });
+const tiles = new Tiles({ rows: treeRows, store: bundlesInFolder(data), leaves, log: console });
 const tree = new ServerTree({
   ...parts,
   leaves,
+  tiles,
   rows,
   treeRows,
   engine,
@@ -60,6 +65,8 @@ try {
     if (batch % PUBLISH_EVERY !== 0 && batch < batches) continue;
     treeCpu -= cpuMicroseconds();
     await tree.publish(0);
+    const head = await readRecord(treeRows);
+    if (head !== undefined) await tiles.shrinkRows(head);
     treeCpu += cpuMicroseconds();
   }
   console.log(

@@ -53,6 +53,7 @@ interface BackupStart extends StartContext, Pick<BackupSource, 'store' | 'authen
   readonly fileJournal: FileJournal | undefined;
   readonly events: EventParts;
   readonly retention: { backupNeeds(): number };
+  readonly tree: Pick<BackupSource, 'tiles'>;
   readonly host: ServiceHost;
   readonly clusters: ClusterImages;
   readonly volumeHost: VolumeClient;
@@ -93,6 +94,7 @@ export async function bindBackup(front: BackupStart) {
     domain,
     clusters: { take: (known, renew, save) => clusters.take(known, renew, save, tracker?.hasUnsavedHsmKeys) },
     captures: new Captures({ data, rows, clock, log, host: volumeHost, signal: stopping.signal, mayRemove }),
+    tiles: front.tree.tiles,
     bucket: objects && closing.adopt(new ContentBucket(objects, data), (open) => open.close()),
     isContinuous: path !== null,
     ...tables,

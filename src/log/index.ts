@@ -1,7 +1,7 @@
 /** The log: the Merkle tree over the journal, its checkpoints, and the comparison of rows with the journal. */
 
 import { snapshotTable } from '../platform/audit/fresh-rows/snapshot.ts';
-import { tileTable, treeTable } from '../platform/audit/tree-rows.ts';
+import { bundleTable, tileTable, treeTable } from '../platform/audit/tree-rows.ts';
 import type { Tables } from '../platform/database/table.ts';
 import { untypedTable } from '../platform/database/table.ts';
 import type { Subsystem } from '../platform/service/subsystem.ts';
@@ -23,7 +23,13 @@ declare module '../platform/service/operator/api.ts' {
 
 export const logSubsystem: Subsystem<WatchedLog & { readonly tables: Tables }> = {
   // The first two are written without `Rows`.
-  tables: [{ ...untypedTable('last-usage'), backup: 'async' }, snapshotTable, treeTable, tileTable],
+  tables: [
+    { ...untypedTable('last-usage'), backup: 'async' },
+    snapshotTable,
+    treeTable,
+    tileTable,
+    bundleTable,
+  ],
   problems: logProblems,
   jobs: ({ rows, tables }) => ({ [INDEX_JOB]: indexJob(rows, tables) }),
   operatorOperations,

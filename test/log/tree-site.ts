@@ -4,8 +4,10 @@ import { cp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, type TestContext } from 'node:test';
 import { registerAudit } from '../../src/cli/audit.ts';
+import { bundlesInFolder } from '../../src/log/tree/bundle-store.ts';
 import { Leaves } from '../../src/log/tree/leaves.ts';
 import type { TreeParts } from '../../src/log/tree/parts.ts';
+import { Tiles } from '../../src/log/tree/tiles.ts';
 import { ServerTree } from '../../src/log/tree/tree.ts';
 import type { JournalEntry } from '../../src/platform/audit/contract.ts';
 import { openJournal } from '../../src/platform/audit/journal/journal.ts';
@@ -25,15 +27,30 @@ after(() => engines.stop().then(folder.remove));
 export async function setUp(t: TestContext, options: NodeOptions = {}) {
   const data = join(folder.path, crypto.randomUUID());
   await cp(join(folder.path, 'first'), data, { recursive: true });
+  const logged: string[] = [];
+  const note = (message: string) => void logged.push(message);
   const site = {
     data,
+    logged,
+    log: { info: note, warn: note, error: note },
     node: await startNode(data, engines, options),
     /** Each tree stands for a start of the server, or for another node. */
     tree(more: Partial<TreeParts> = {}) {
       const { parts, rows, journal } = site.node;
       const leaves = new Leaves(journal);
       const [witnesses, report] = [() => [], assert.ifError];
-      const own = { ...parts, leaves, rows, treeRows: rows, engine: engines.engine, data, witnesses, report };
+      const tiles = new Tiles({ rows, store: bundlesInFolder(data), leaves, log: site.log });
+      const own = {
+        ...parts,
+        leaves,
+        tiles,
+        rows,
+        treeRows: rows,
+        engine: engines.engine,
+        data,
+        witnesses,
+        report,
+      };
       journal.onWrite ??= leaves.add;
       return new ServerTree({ ...own, anchorRows: async (kept) => kept, ...more });
     },

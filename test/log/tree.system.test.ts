@@ -6,13 +6,14 @@ import { test } from 'node:test';
 import { isStatementSigned, openCheckpoint } from '../../src/core/tlog/checkpoint.ts';
 import { parseVerifierKey, verifierKey } from '../../src/core/tlog/note.ts';
 import { beginNewLog } from '../../src/log/identity.ts';
+import { BUNDLE_LEAVES } from '../../src/log/tree/bundle.ts';
 import { digestHash, isDigest, isDigested, parseDigest } from '../../src/platform/audit/account-digest.ts';
 import type { JournalEntry } from '../../src/platform/audit/contract.ts';
 import { entryAccount, leafHash } from '../../src/platform/audit/entry.ts';
 import { chainsTable, TREE_ROW, tileId, tileTable, treeTable } from '../../src/platform/audit/tree-rows.ts';
 import { Leadership } from '../../src/platform/database/leader.ts';
 import { settingTable } from '../../src/platform/database/table.ts';
-import { treeHeadsPath } from '../../src/platform/files/data-files.ts';
+import { TILES_FOLDER, treeHeadsPath } from '../../src/platform/files/data-files.ts';
 import { recordedSince } from '../../src/seal/domain-keys/recorded-state.ts';
 import { ACCOUNT, eventually, journalled, startNode } from '../operator/node.ts';
 import { testRules } from '../support/custodians.ts';
@@ -120,6 +121,23 @@ test('the leader builds the tree of a journal whose beginning is gone, and reten
   const { GoneBeforeTree, Removed } = JSON.parse((await site.verify('--json')).stdout);
   assert.deepEqual([GoneBeforeTree, Removed > 300], [first, true]);
   assert.equal((await site.verify('--all')).code, 3);
+});
+
+test('the leader moves tiles into a bundle, and a saved checkpoint still verifies', async (t) => {
+  const site = await setUp(t);
+  await site.write(300);
+  await site.tree().publish(0);
+  assert.equal((await site.verify()).code, 0);
+  for (let i = 0; i < 16; i++) await site.write(BUNDLE_LEAVES / 16);
+  const tree = site.tree();
+  await tree.publish(0);
+  const stop = Leadership.sole().whileLeading(tree.lead);
+  await eventually(async () => (await site.node.rows.count(tileTable, '')) < 9).finally(stop);
+  assert.ok(JSON.parse((await site.verify('--json')).stdout).Extends.Size < 400);
+  await rm(join(site.data, TILES_FOLDER), { recursive: true });
+  assert.match((await site.verify()).stderr, /WRONG: tile \S+ is damaged or missing in .*tiles/);
+  await (await tree.open(await tree.publish(0))).proveInclusion(0);
+  assert.deepEqual(site.logged, ['damaged tiles of the log were rebuilt from the journal']);
 });
 
 test('a new leader signs an overdue checkpoint at once', async (t) => {

@@ -7,6 +7,7 @@ import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { readdir, rename, rm } from 'node:fs/promises';
 import { assertDefined } from '../../core/ids.ts';
+import { moveBundles } from '../../log/tree/bundle-store.ts';
 import { readJournalFiles } from '../../platform/audit/journal/read-files.ts';
 import { segmentsAmong, VERSION } from '../../platform/audit/journal/segment-file.ts';
 import { SegmentReader } from '../../platform/audit/journal/segment-reader.ts';
@@ -19,7 +20,7 @@ import type { RowAuthenticator, Rows } from '../../platform/database/rows-contra
 import { openUnverifiedRows } from '../../platform/database/sqlite/inspect.ts';
 import { openSqliteStore } from '../../platform/database/sqlite/store.ts';
 import type { Table } from '../../platform/database/table.ts';
-import { journalPath, nodePath, storePath } from '../../platform/files/data-files.ts';
+import { journalPath, nodePath, storePath, TILES_FOLDER } from '../../platform/files/data-files.ts';
 import { hasVolumeHost, listDisks } from '../../services/ec2/index.ts';
 import { claimTable, generationOf, unusedContentTable } from '../../services/s3/index.ts';
 import { BackupError } from '../errors.ts';
@@ -48,6 +49,7 @@ export async function requireNoLocalData(
   if (disk && !hasVolumeFolder && !(await hasVolumeHost(rows)))
     throw refuse(`volumes or snapshots (${disk.id})`, 'Name a folder for a volume host with --volume-data');
   for (const [, ref] of wanted.entries('')) {
+    if (ref.path.startsWith(`${TILES_FOLDER}/`)) continue;
     if (generationOf(ref) === undefined) throw refuse(`the file of ${ref.row}`, remove('that'));
     if (!hasBucket)
       throw refuse(
@@ -57,13 +59,14 @@ export async function requireNoLocalData(
   }
 }
 
-/** Moves the rows of a restored folder into an empty database. */
+/** Moves the rows and tiles of a restored folder into an empty database. */
 export async function moveRows(folder: string, database: Database, { id }: PendingRestore): Promise<void> {
   await using closing = new AsyncDisposableStack();
   closing.defer(async () => {
     for (const suffix of ['', '-wal', '-shm']) await rm(storePath(folder) + suffix, { force: true });
   });
   const store = closing.adopt(await openSqliteStore(storePath(folder)), (open) => open.close());
+  await moveBundles(folder, database);
   await loadRows(
     database,
     closing.adopt(await store.cut(), (cut) => cut.close()),

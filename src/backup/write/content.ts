@@ -3,6 +3,7 @@
 import { open } from 'node:fs/promises';
 import { Gmac } from '../../core/gcm.ts';
 import { EngineError } from '../../engine/protocol/messages.ts';
+import { type Bundle, bundleTable } from '../../platform/audit/tree-rows.ts';
 import { BucketError } from '../../platform/bucket/errors.ts';
 import type { Row } from '../../platform/database/contract.ts';
 import { StoreError } from '../../platform/database/contract.ts';
@@ -90,7 +91,9 @@ export class ContentWriter {
     const row = `${raw.table} ${raw.id}`;
     if (table.name === captureTable.name) return void this.#captures.push(stored.value as Capture);
     for (const ref of table.files.of(stored.value)) {
-      this.#addRef(ref, row);
+      if (table.name === bundleTable.name)
+        await this.#copyFrom(ref.path, row, () => this.#source.tiles.readBundle(stored.value as Bundle));
+      else this.#addRef(ref, row);
       if (!ref.isList) continue;
       const list = () => this.#source.listedFiles(table, stored);
       const listed = await this.#patiently(list).catch((error: unknown) => {
@@ -161,23 +164,26 @@ export class ContentWriter {
     }
   }
 
+  /** Calls `read` only if the repository lacks the content. */
+  async #copyFrom(path: string, row: string, read: () => Promise<Uint8Array | undefined>): Promise<void> {
+    const isCopied =
+      (await this.#repository.copy(copyName(path), null)) ||
+      (await this.#repository.copy(copyName(path), (await this.#patiently(read)) ?? null));
+    await (isCopied ? this.#index.add(['file', path]) : this.#addLost(path, row));
+  }
+
   /** Blocks are named by their hashes, so each is copied once, however many captures have it. */
   async #copyCapture(capture: Capture): Promise<void> {
     const [repository, { captures }] = [this.#repository, this.#source];
-    const copy = async (path: string, read: () => Promise<Uint8Array | undefined>): Promise<void> => {
-      const isCopied =
-        (await repository.copy(copyName(path), null)) ||
-        (await repository.copy(copyName(path), (await this.#patiently(read)) ?? null));
-      await (isCopied ? this.#index.add(['file', path]) : this.#addLost(path, capture.disk));
-    };
     const path = manifestPath(capture.id);
     // A capture that the repository has must not need the host, which may be down.
     const manifest =
       (await Manifest.readFromRepository(repository, capture)) ??
       (await this.#patiently(() => captures.readManifest(capture)));
     if (manifest === undefined) return this.#addLost(path, capture.disk);
-    await copy(path, async () => manifest.bytes);
-    for (const entry of manifest) await copy(blockPath(entry[1]), () => captures.readBlock(capture, entry));
+    await this.#copyFrom(path, capture.disk, async () => manifest.bytes);
+    for (const entry of manifest)
+      await this.#copyFrom(blockPath(entry[1]), capture.disk, () => captures.readBlock(capture, entry));
   }
 
   /** The backup has them as ranges of their packs, so that it can be restored into a folder too. */

@@ -4,6 +4,7 @@ import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Clock } from '../../core/clock.ts';
+import type { Tiles } from '../../log/tree/tiles.ts';
 import type { ServerJournal } from '../../platform/audit/contract.ts';
 import type { FileJournal, JournalExtent, SegmentExtent } from '../../platform/audit/journal/journal.ts';
 import { type FileKind, segmentPath } from '../../platform/audit/journal/segment-file.ts';
@@ -38,6 +39,7 @@ export interface BackupSource extends Tables {
   readonly domain: Pick<Domain, 'inForce'>;
   readonly clusters: Pick<ClusterImages, 'take'>;
   readonly captures: Pick<Captures, 'take' | 'drop' | 'readManifest' | 'readBlock'>;
+  readonly tiles: Pick<Tiles, 'readBundle'>;
   /** Where the content of objects is, unless it is in the data folder. */
   readonly bucket?: Pick<ContentBucket, 'locate'> | undefined;
   /** Whether the server has a repository. If not, captures last only as long as a lone snapshot is being written. */

@@ -1,9 +1,11 @@
 /** Reads the tree from the database of a data folder, or through the running node if it is in PostgreSQL. */
 import { existsSync } from 'node:fs';
 import { refuseEarlierFiles } from '../../convert/earlier-folder.ts';
+import { readTile } from '../../log/tree/bundle.ts';
+import { bundlesInFolder } from '../../log/tree/bundle-store.ts';
 import type { StoredLog } from '../../log/tree/verify.ts';
 import { readRetentionStart } from '../../platform/audit/journal/retention.ts';
-import { TREE_ROW, type TreeRecord, tileId, tileTable, treeTable } from '../../platform/audit/tree-rows.ts';
+import { TREE_ROW, type TreeRecord, tileId, treeTable } from '../../platform/audit/tree-rows.ts';
 import { journalPath, storePath } from '../../platform/files/data-files.ts';
 import { RULES_ROW, rulesTable } from '../../platform/service/custodians/rules.ts';
 import { Failure } from '../failure.ts';
@@ -51,9 +53,7 @@ export async function openStoredLog(data: string): Promise<OpenedLog> {
     checksBodies: true,
     firstRetained: async () => (await readRetentionStart(journalPath(data))).first,
     readTile: (level, index) =>
-      rows
-        .get(tileTable, tileId(record?.prefix ?? '', level, index))
-        .then((row) => decode(row?.value.hashes)),
+      readTile({ get: rows.get, store: bundlesInFolder(data) }, record?.prefix ?? '', level, index),
     [Symbol.dispose]: rows[Symbol.dispose],
   };
 }

@@ -13,7 +13,7 @@ import {
 } from './merkle.ts';
 
 export const TILE_WIDTH = 256;
-const TILE_BYTES = TILE_WIDTH * HASH_SIZE;
+export const TILE_BYTES = TILE_WIDTH * HASH_SIZE;
 /** 256^7 exceeds every safe integer. */
 const LEVELS = [0, 1, 2, 3, 4, 5, 6];
 const CACHED_TILES = 64;
@@ -35,7 +35,7 @@ const slice = (hashes: Buffer, at: number, count = 1): Buffer =>
 
 /** The hash of an empty leaf, which stands for an entry that was gone before the tree was built. */
 const BLANK_LEAF: Buffer = hash('sha256', Buffer.of(0), 'buffer');
-const blankTile = (level: number): Buffer =>
+export const blankTile = (level: number): Buffer =>
   Buffer.alloc(TILE_BYTES, level === 0 ? BLANK_LEAF : rootOf(blankTile(level - 1)));
 
 /** The partial tile of each level, which is all that appending needs. */

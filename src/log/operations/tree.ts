@@ -2,7 +2,7 @@
 import { ServiceError } from '../../core/errors.ts';
 import { TlogError } from '../../core/tlog/merkle.ts';
 import type { PublishedCheckpoint } from '../../platform/audit/log-tree.ts';
-import { tileId, tileTable, treeTable } from '../../platform/audit/tree-rows.ts';
+import { tileId, treeTable } from '../../platform/audit/tree-rows.ts';
 import { StoreError } from '../../platform/database/contract.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../platform/database/table.ts';
@@ -75,7 +75,7 @@ export const treeOperations = (tree: ServerTree, rows: Rows) => [
         throw new ServiceError('CheckpointFailedException', message);
       }),
   }),
-  // These two return rows as they are, because `lockholm audit verify` does not rely on the server's checks.
+  // These two return the head and the tiles as they are, because `lockholm audit verify` does not rely on the server's checks.
   operatorOperation({
     name: 'ReadTree',
     input: structure({}),
@@ -100,9 +100,16 @@ export const treeOperations = (tree: ServerTree, rows: Rows) => [
     approval: 'none',
     audit: ['Level', 'Index'],
     async run({ Prefix, Level, Index }) {
-      const ids = Array.from({ length: PAGE_TILES }, (_, i) => tileId(Prefix, Level, Index + i));
-      const tiles = await rows.getTogether(ids.map((id) => [tileTable, id] as const));
-      return { Tiles: Object.fromEntries(tiles.map(({ id, value }) => [id, value.hashes])) };
+      const Tiles: Record<string, string> = {};
+      for (let index = Index; index < Index + PAGE_TILES; index += 1) {
+        // The command names a damaged tile as missing, and the server's log names its bundle.
+        const hashes = await tree.tiles.read(Prefix, Level, index).catch((error: unknown) => {
+          if (!(error instanceof TlogError)) throw error;
+        });
+        if (!hashes) break;
+        Tiles[tileId(Prefix, Level, index)] = hashes.toString('base64');
+      }
+      return { Tiles };
     },
   }),
   operatorOperation({

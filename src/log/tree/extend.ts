@@ -20,7 +20,7 @@ import { requireKnownMarks } from './anchor.ts';
 import { type AccountLeaves, buildDigests, collectLeaves } from './digests.ts';
 import type { LeafRun } from './leaves.ts';
 import type { TreeParts } from './parts.ts';
-import { type CurrentTree, currentOrigin, KEPT_LOGS, openTree, readRecord } from './stored-tree.ts';
+import { type CurrentTree, currentOrigin, KEPT_LOGS, readRecord } from './stored-tree.ts';
 
 /** One commit covers at most so many entries, and about so many accounts. */
 export const STEP_ENTRIES = 16_384;
@@ -65,7 +65,7 @@ export async function beginTree(parts: TreeParts): Promise<void> {
 async function canContinue(parts: TreeParts, record: TreeRecord): Promise<boolean> {
   if (record.isAbandoned || firstNeeded(record) < parts.journal.first) return false;
   try {
-    const tree = await openTree(parts.treeRows, record);
+    const tree = await parts.tiles.open(record);
     requireEntries(parts, tree);
     for await (const run of parts.leaves.read(Math.max(record.first, tree.size - 1), tree.size))
       await skipKnown(tree, run);

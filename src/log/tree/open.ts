@@ -5,18 +5,22 @@ import type { FileJournal } from '../../platform/audit/journal/journal.ts';
 import type { Audit } from '../../platform/audit/open-audit.ts';
 import { treeTable } from '../../platform/audit/tree-rows.ts';
 import type { Store } from '../../platform/database/contract.ts';
+import type { PostgresStore } from '../../platform/database/postgres/store.ts';
 import { openRows } from '../../platform/database/rows.ts';
 import type { FrontRows, RowAuthenticator } from '../../platform/database/rows-contract.ts';
 import type { EventParts } from '../../platform/service/server-event.ts';
 import type { StartContext } from '../../settings/start-context.ts';
 import { findProof } from './anchor.ts';
+import { bundlesInDatabase, bundlesInFolder } from './bundle-store.ts';
 import { Leaves } from './leaves.ts';
 import type { TreeParts } from './parts.ts';
+import { Tiles } from './tiles.ts';
 import { ServerTree } from './tree.ts';
 
 interface TreeStart extends StartContext, Pick<TreeParts, 'engine'> {
   readonly rows: FrontRows;
   readonly store: Store;
+  readonly postgres: PostgresStore | undefined;
   readonly authenticator: RowAuthenticator;
   readonly audit: Pick<Audit, 'checkViews'>;
   readonly events: EventParts & Pick<TreeParts, 'journal'>;
@@ -28,20 +32,23 @@ interface TreeStart extends StartContext, Pick<TreeParts, 'engine'> {
 /** The caller starts `lead`. Until then, checkpoints are signed only on demand. */
 export async function openServerTree(front: TreeStart): Promise<ServerTree> {
   const { settings, live, log, closing, store, audit, events, fileJournal, retention, freshRows } = front;
-  const { rows, engine, authenticator } = front;
+  const { rows, engine, authenticator, postgres } = front;
   const leaves = new Leaves(events.journal);
   if (fileJournal !== undefined) fileJournal.onWrite = leaves.add;
+  const treeRows = await openRows(store, authenticator, { cacheRows: 1 });
+  const bundles = postgres ? bundlesInDatabase(postgres.database) : bundlesInFolder(settings.data);
   const tree = new ServerTree({
     ...events,
     leaves,
     rows,
-    treeRows: await openRows(store, authenticator, { cacheRows: 1 }),
+    treeRows,
+    tiles: new Tiles({ rows: treeRows, store: bundles, leaves, log }),
     engine,
     data: settings.data,
     witnesses: () => live.current.witnesses,
     anchorRows: (kept) => freshRows.anchor(kept, () => findProof(rows)),
     checkViews: audit.checkViews,
-    report: (error) => log.warn('no checkpoint was signed', { error }),
+    report: (error) => log.warn('the tree of the log needs attention', { error }),
   });
   retention.treeNeeds = () => tree.needed;
   closing.defer(() => tree.close());

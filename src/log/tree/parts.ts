@@ -5,10 +5,12 @@ import type { CheckViews } from '../../platform/audit/views/sources.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { EventParts } from '../../platform/service/server-event.ts';
 import type { Leaves } from './leaves.ts';
+import type { Tiles } from './tiles.ts';
 
 export interface TreeParts extends EventParts {
   readonly journal: ServerJournal;
   readonly leaves: Leaves;
+  readonly tiles: Tiles;
   readonly rows: Rows;
   /** The same rows with next to no cache. Tiles would fill it, and are seldom read twice. */
   readonly treeRows: Rows;

@@ -3,16 +3,8 @@
  * it saw, in memory and in its data folder. A tree that does not extend that head is refused, and so is never signed.
  */
 import { TlogError } from '../../core/tlog/merkle.ts';
-import { TileTree } from '../../core/tlog/tiles.ts';
-import {
-  firstNeeded,
-  headOf,
-  TREE_ROW,
-  type TreeRecord,
-  tileId,
-  tileTable,
-  treeTable,
-} from '../../platform/audit/tree-rows.ts';
+import type { TileTree } from '../../core/tlog/tiles.ts';
+import { firstNeeded, headOf, TREE_ROW, type TreeRecord, treeTable } from '../../platform/audit/tree-rows.ts';
 import { coalesceRuns } from '../../platform/database/coalesce-runs.ts';
 import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
 import { treeHeadsPath } from '../../platform/files/data-files.ts';
@@ -34,14 +26,6 @@ export const KEPT_LOGS = 16;
 export const readRecord = async (rows: Rows): Promise<Stored<TreeRecord> | undefined> =>
   (await rows.getTogether([[treeTable, TREE_ROW]]))[0];
 
-export async function readTile(rows: Rows, prefix: string, level: number, index: number) {
-  const [tile] = await rows.getTogether([[tileTable, tileId(prefix, level, index)]]);
-  return tile && Buffer.from(tile.value.hashes, 'base64');
-}
-
-export const openTree = (rows: Rows, record: TreeRecord, head = headOf(record)): Promise<TileTree> =>
-  TileTree.open(head, record.first, (level, index) => readTile(rows, record.prefix, level, index));
-
 export async function currentOrigin(rows: Rows): Promise<string> {
   const { server, log } = await ensureIdentity(rows);
   return `lockholm/${server}/${log}`;
@@ -62,7 +46,7 @@ export class StoredTree {
 
   /** Returns undefined if the current log has no tree yet. Rejects with TlogError. */
   async load(): Promise<CurrentTree | undefined> {
-    const { rows, treeRows } = this.#parts;
+    const { rows, treeRows, tiles } = this.#parts;
     const heads = this.#seen ?? (await this.#readSeen());
     // The row is read after these, so a concurrent extension cannot make it look older.
     const before = new Map(heads);
@@ -78,7 +62,7 @@ export class StoredTree {
     }
     const { size, root } = stored.value;
     const isKnown = this.#last?.size === size && this.#last.root.toString('base64') === root;
-    const tree = (isKnown && this.#last) || (await openTree(treeRows, stored.value));
+    const tree = (isKnown && this.#last) || (await tiles.open(stored.value));
     if (seen !== undefined) await requireExtendsSeen(tree, seen);
     const latest = heads.get(origin)?.size ?? -1;
     if (size >= latest) [this.#last, this.needed] = [tree, firstNeeded(stored.value)];

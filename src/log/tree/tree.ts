@@ -22,7 +22,8 @@ import { storeProof } from './anchor.ts';
 import { publishedOf, signCheckpoint } from './checkpoint.ts';
 import { beginTree, extendTree, STEP_ENTRIES } from './extend.ts';
 import type { TreeParts } from './parts.ts';
-import { type CurrentTree, openTree, readRecord, StoredTree } from './stored-tree.ts';
+import { type CurrentTree, readRecord, StoredTree } from './stored-tree.ts';
+import type { Tiles } from './tiles.ts';
 
 const INTERVAL_MS = 60_000;
 const TICKS = 60;
@@ -40,6 +41,7 @@ export interface TreeStatus {
 }
 
 export class ServerTree implements LogTree {
+  readonly tiles: Tiles;
   readonly #parts: TreeParts;
   readonly #stored: StoredTree;
   readonly #intervalMs: number;
@@ -52,6 +54,7 @@ export class ServerTree implements LogTree {
   #signedAt: number | undefined;
 
   constructor(parts: TreeParts) {
+    this.tiles = parts.tiles;
     this.#parts = parts;
     this.#stored = new StoredTree(parts);
     this.#intervalMs = parts.intervalMs ?? INTERVAL_MS;
@@ -88,8 +91,8 @@ export class ServerTree implements LogTree {
   }
 
   async open(checkpoint: PublishedCheckpoint): Promise<TileTree> {
-    const { treeRows } = this.#parts;
-    return openTree(treeRows, assertDefined(await readRecord(treeRows), 'tree').value, checkpoint);
+    const { treeRows, tiles } = this.#parts;
+    return tiles.open(assertDefined(await readRecord(treeRows), 'tree').value, checkpoint);
   }
 
   async sign(purpose: StatementPurpose, content: Uint8Array): Promise<Buffer> {
@@ -143,13 +146,28 @@ export class ServerTree implements LogTree {
             await this.#step(journal.size, true);
         });
     });
-    return () => rounds;
+    const upkeep = repeatSerially({ tickMs: this.#intervalMs, report }, signal, () =>
+      this.#keepTiles(signal),
+    );
+    return () => Promise.all([rounds, upkeep]);
   };
 
   /** Resolves when no work is running any more. */
   async close(): Promise<void> {
     this.#stopping.abort(new StoreError('unavailable', 'the server is stopping'));
     await this.#queue.idle();
+  }
+
+  /** Each bundle takes a turn of its own, so that checkpoints continue while a backlog of tiles leaves the rows. */
+  async #keepTiles(signal: AbortSignal): Promise<void> {
+    const { treeRows, tiles, clock } = this.#parts;
+    const shrink = async () => {
+      const head = await readRecord(treeRows);
+      return head !== undefined && tiles.shrinkRows(head);
+    };
+    while (!signal.aborted && (await this.#queue.run(() => retryConflicts(shrink))));
+    const head = signal.aborted ? undefined : await readRecord(treeRows);
+    if (head !== undefined) await tiles.check(head.value, Math.floor(clock.now() / this.#intervalMs));
   }
 
   /** A term may be shorter than the interval, so that begins at the first entry without a checkpoint. */

@@ -1,6 +1,7 @@
 /** The rows that keep the tree: docs/formats/log-tree.md, "Rows". */
 import type { TreeHead } from '../../core/tlog/merkle.ts';
 import { defineTable } from '../database/table.ts';
+import { TILES_FOLDER } from '../files/data-files.ts';
 import type { WitnessState } from './log-tree.ts';
 
 export interface SignedCheckpoint {
@@ -23,6 +24,8 @@ export interface TreeRecord {
   readonly digested: number;
   /** The hash of each row of chains, so that an older one cannot be put back. */
   readonly chains: Readonly<Record<string, string>>;
+  /** The number of the next bundle to write. It is absent until there is one. */
+  readonly bundled?: number;
   readonly earlier: readonly string[];
   /** It may be for a smaller size. */
   readonly checkpoint?: SignedCheckpoint;
@@ -34,6 +37,13 @@ export interface TreeRecord {
 
 /** For each account, `to` and the leaf hash of its last digest. */
 export type DigestChains = Readonly<Record<string, readonly [to: number, leaf: string]>>;
+
+export interface Bundle {
+  /** The index of its first leaf that is not blank. */
+  readonly first: number;
+  /** The hash of its bytes, in hexadecimal. */
+  readonly sha256: string;
+}
 
 const common = {
   sinceSchema: 9,
@@ -48,10 +58,20 @@ const common = {
 export const treeTable = defineTable<TreeRecord>({ name: 'log-tree', ...common });
 export const chainsTable = treeTable.as<DigestChains>();
 export const tileTable = defineTable<{ readonly hashes: string }>({ name: 'log-tile', ...common });
+export const bundleTable = defineTable<Bundle>({
+  ...common,
+  name: 'log-bundle',
+  sinceSchema: 10,
+  files: {
+    of: ({ sha256 }) => [{ path: `${TILES_FOLDER}/${sha256}`, range: 'whole', isList: false, sha256 }],
+  },
+});
 
 export const TREE_ROW = 'head';
 export const tileId = (prefix: string, level: number, index: number): string =>
   `${prefix}/${level}/${String(index).padStart(12, '0')}`;
+export const bundleId = (prefix: string, number: number): string =>
+  `${prefix}/${String(number).padStart(12, '0')}`;
 
 export const headOf = ({ size, root }: Pick<TreeRecord, 'size' | 'root'>): TreeHead => ({
   size,

@@ -2,6 +2,8 @@
 import { join } from 'node:path';
 
 export const JOURNAL_FOLDER = 'journal';
+/** The bundles of a single server's tiles (docs/formats/log-tree.md). */
+export const TILES_FOLDER = 'tiles';
 
 export const storePath = (data: string): string => join(data, 'lockholm.db');
 /** It exists while a node on PostgreSQL runs. Commands present its content to read the journal. */
