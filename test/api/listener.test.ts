@@ -270,6 +270,8 @@ describe('the listener', () => {
   });
 
   test('an oversized body is refused by its declared length, or while it arrives', async () => {
+    // The server closes only when it has stopped waiting for the rest of the body.
+    await restart({ requestMs: 3000 });
     const head = 'POST / HTTP/1.1\r\nHost: a\r\nX-Amz-Target: Notes.GetNote\r\n';
     const announced = await raw(`${head}Content-Length: 10000000\r\n\r\n`);
     assert.match(announced, /^HTTP\/1\.1 413 .*RequestEntityTooLargeException/s);
