@@ -18,7 +18,7 @@ import { type AttributeValues, templateOf } from '../../src/hsm/protocol/attribu
 import type { Session } from '../../src/hsm/users/sessions.ts';
 import { CKD_NULL, CKM } from '../../src/pkcs11/constants.ts';
 import { cutFolder, LocalHsm } from '../support/hsm-interruptions.ts';
-import { AES, KWP, nested, OAEP, READABLE, WRAPS } from '../support/hsm-objects.ts';
+import { AES, KWP, nested, OAEP, READABLE, RSA_AES, WRAPS } from '../support/hsm-objects.ts';
 
 const folder = cutFolder();
 const local = await new LocalHsm({ folder: `${folder}/hsm` }).start();
@@ -41,15 +41,20 @@ after(() => {
 /** Stores a key with rules, as docs/formats/hsm-store.md describes them. */
 function store(material: KeyObject, values: AttributeValues, rules: readonly string[]): string {
   const isSecret = material.type === 'secret';
+  const publicKey = () => (material.type === 'public' ? material : createPublicKey(material));
   const hash = createHash('sha256')
     .update(`lockholm/hsm-restriction/1/${isSecret ? 'secret' : 'public'}\0`)
-    .update(isSecret ? material.export() : createPublicKey(material).export({ type: 'spki', format: 'der' }))
+    .update(isSecret ? material.export() : publicKey().export({ type: 'spki', format: 'der' }))
     .digest('hex');
   for (const rule of rules) active.hsm.vault.put('restriction', `${hash.slice(0, 32)}/${rule}`, {});
   const handle = newHandle();
   const attributes = templateOf({ TOKEN: true, ...(isSecret && AES), ...values });
   const extension = { attributes, original: '', managementQuorum: 0, usageQuorum: 0 };
-  const made = { label: 'k', usage: values.UNWRAP ? 'wrap' : 'data', origin: 'generated' } as const;
+  const made = {
+    label: 'k',
+    usage: values.UNWRAP || values.WRAP ? 'wrap' : 'data',
+    origin: 'generated',
+  } as const;
   active.hsm.vault.put('key', handle, keyOf('alice', { ...made, extractable: false, material, extension }));
   return handle;
 }
@@ -105,4 +110,42 @@ test('the temporary key of an earlier RSA-AES blob is still not unwrapped alone'
   const hash = createHash('sha256').update('lockholm/hsm-restriction/1/head\0').update(wrapped).digest('hex');
   active.hsm.vault.put('restriction', `${hash.slice(0, 32)}/head/rsa-aes`, {});
   await assert.rejects(unwrap(), { code: 'wrapped-key' });
+});
+
+test('the earlier RSA-AES blob of a session key is not split to bypass a template', async () => {
+  const { privateKey, publicKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
+  const guarded = store(privateKey, { UNWRAP: true, UNWRAP_TEMPLATE: nested({ EXTRACTABLE: false }) }, [
+    'parent/rsa-aes',
+  ]);
+  const oaep = (key: Buffer) => encryptOaep(publicKey, { oaepHash: 'sha256' }, key);
+  const unwrap = async (wrapped: Uint8Array, mechanism = OAEP, wrappingHandle = guarded) =>
+    operations.unwrapObject({ wrappingHandle, mechanism, wrapped, template: templateOf(AES) }, ALICE);
+  const temporary = randomBytes(32);
+  const head = oaep(temporary);
+  await assert.rejects(unwrap(head), { code: 'wrapped-key' });
+
+  // The whole blob still unwraps, and so do shorter keys and those that were stored.
+  await unwrap(Buffer.concat([head, wrapAes('kwp', temporary, randomBytes(32))]), RSA_AES);
+  await unwrap(oaep(randomBytes(16)));
+  const known = newSecret();
+  store(known, {}, ['key/data']);
+  await unwrap(oaep(known.export()));
+  // Another user may have added the rule, so it does not bind a key that promises nothing.
+  await unwrap(head, OAEP, store(privateKey, { UNWRAP: true }, []));
+
+  const wrappingHandle = store(publicKey, { WRAP: true }, []);
+  const template = templateOf({ ...AES, EXTRACTABLE: true });
+  const { handle } = await operations.unwrapObject(
+    {
+      wrappingHandle: store(privateKey, { UNWRAP: true }, []),
+      mechanism: OAEP,
+      wrapped: oaep(randomBytes(32)),
+      template,
+    },
+    ALICE,
+  );
+  const wrap = async (mechanism: typeof OAEP) =>
+    operations.wrapObject({ handle, wrappingHandle, mechanism }, ALICE);
+  await assert.rejects(wrap(OAEP), { code: 'not-wrappable' });
+  await unwrap((await wrap(RSA_AES)).wrapped, RSA_AES);
 });

@@ -29,7 +29,7 @@ const modes = {
 } as const;
 type Mode = keyof typeof modes;
 
-const TEMPORARY_KEY_SIZE = 32;
+export const TEMPORARY_KEY_SIZE = 32;
 /** 192 random bits are far more than the strength of RSA-4096. The rest of a temporary key is its mark. */
 const RANDOM_SIZE = 24;
 const padding = constants.RSA_PKCS1_OAEP_PADDING;

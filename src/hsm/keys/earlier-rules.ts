@@ -4,6 +4,7 @@
  * migration. This cannot be in `convert/`, because only an unlocked HSM can read its store.
  */
 import { createHash, type KeyObject } from 'node:crypto';
+import { TEMPORARY_KEY_SIZE } from '../../core/algorithms/key-wrap.ts';
 import type { Key } from '../files/objects.ts';
 import type { Vault } from '../files/vault.ts';
 import { type Attributes, attributesOf, isSet, nested, toTemplate } from '../objects/attributes.ts';
@@ -43,15 +44,26 @@ export function hasLostRule(vault: Vault, key: HsmObject): boolean {
   const material = secretOf(vault, key);
   if (material === undefined) return false;
   if (isSet(key.attributes, 'UNWRAP')) return true;
-  const hash = hashOf(material);
-  return ['key', 'parent'].some((scope) =>
-    ruleNames.some((name) => vault.get('restriction', `${hash}/${scope}/${name}`)),
-  );
+  return hasRule(vault, material, 'key') || hasRule(vault, material, 'parent');
 }
 
 /** Whether this OAEP ciphertext is the start of an RSA-AES blob of that commit, whose temporary key has no mark. */
 export const isEarlierHead = (vault: Vault, ciphertext: Uint8Array): boolean =>
   vault.get('restriction', `${hashOfBytes('head', ciphertext)}/head/rsa-aes`) !== undefined;
+
+/**
+ * Whether `key` may be the temporary key of an earlier RSA-AES blob under `pair`. For the blob of a session key, which
+ * may be a copy of a stored key, that commit marked only the pair. A key with rules of its own was a stored key.
+ */
+export const mayBeEarlierTemporaryKey = (vault: Vault, pair: KeyObject, key: KeyObject): boolean =>
+  key.symmetricKeySize === TEMPORARY_KEY_SIZE &&
+  hasRule(vault, pair, 'parent', ['rsa-aes']) &&
+  !hasRule(vault, key, 'key');
+
+function hasRule(vault: Vault, material: KeyObject, scope: 'key' | 'parent', names = ruleNames): boolean {
+  const hash = hashOf(material);
+  return names.some((name) => vault.get('restriction', `${hash}/${scope}/${name}`));
+}
 
 /** Returns the material of a secret or private key, unless the cluster has no rules. */
 function secretOf(vault: Vault, { material }: Key): KeyObject | undefined {

@@ -1,6 +1,7 @@
 /** Every way in which key material enters or leaves a cluster. Nothing else adds a key, or exports one to a client. */
 import { createHash, type KeyObject } from 'node:crypto';
 import { isTemporaryKey } from '../../core/algorithms/key-wrap.ts';
+import { CKM } from '../../pkcs11/constants.ts';
 import type { Key } from '../files/objects.ts';
 import { type Attributes, isSet, matches, nested, toTemplate } from '../objects/attributes.ts';
 import { cipherFor } from '../objects/ciphers.ts';
@@ -15,12 +16,14 @@ import type { Mechanism } from '../protocol/mechanisms.ts';
 import type { ExportStatement } from '../protocol/receipts.ts';
 import { keyOrigins, keyUsages } from '../protocol/values.ts';
 import type { Session } from '../users/sessions.ts';
-import { isEarlierHead } from './earlier-rules.ts';
+import { isEarlierHead, mayBeEarlierTemporaryKey } from './earlier-rules.ts';
 import { inSoftware, isStored, newHandle, receiptPrefix } from './keys.ts';
 
 type HowExported = Pick<ExportStatement, 'mechanism' | 'wrappingHandle' | 'wrappingKey' | 'wrapped'>;
 
 const MAX_WRAPPED = 8192;
+const EARLIER_PAIR =
+  'an earlier version used this key pair for RSA-AES key wrap, so OAEP cannot carry a key of 32 bytes under it: use RSA-AES, or another pair';
 const sha256 = (data: Uint8Array | string): string => createHash('sha256').update(data).digest('hex');
 
 /** Returns the object of a new record, under a new handle. */
@@ -106,6 +109,14 @@ export async function wrap(
     throw new HsmError('not-wrappable', 'the key does not match CKA_WRAP_TEMPLATE of the wrapping key');
   const cipher = cipherFor(permitted, mechanism, 'WRAP');
   const key = inSoftware(object);
+  // The owner must not get a blob that the private half refuses, now or once an administrator trusts the pair.
+  const mayRefuse = (half: HsmObject) =>
+    hasSecret(half) && (half.neverExtractable || imposesAttributes(parts, half));
+  if (
+    isEarlierOaepRisk(parts, wrapping, mechanism, key) &&
+    parts.keys.withMaterial(permitted.key).some(mayRefuse)
+  )
+    throw new HsmError('not-wrappable', EARLIER_PAIR);
   const material = key.type === 'secret' ? key.export() : key.export({ type: 'pkcs8', format: 'der' });
   const wrapped = cipher.canEncrypt(material.length) ? cipher.encrypt(material) : undefined;
   material.fill(0);
@@ -177,18 +188,27 @@ async function recordExport(
 
 /** Decrypts a wrapped key, and parses it with `parse`. Throws `wrapped-key` if either fails. */
 export function unwrap(
-  { hsm }: Hsm,
+  parts: Hsm,
   wrapping: HsmObject,
   mechanism: Mechanism,
   wrapped: Uint8Array,
   parse: (bytes: Buffer) => KeyObject | undefined,
 ): KeyObject {
   const cipher = cipherFor(permit(wrapping, 'UNWRAP', mechanism), mechanism, 'UNWRAP');
-  const isAcceptable = wrapped.length <= MAX_WRAPPED && !isEarlierHead(hsm.vault, wrapped);
+  const isAcceptable = wrapped.length <= MAX_WRAPPED && !isEarlierHead(parts.hsm.vault, wrapped);
   const bytes = isAcceptable ? cipher.decrypt(wrapped) : undefined;
   const material = bytes && !isTemporaryKey(bytes) ? parse(bytes) : undefined;
   bytes?.fill(0);
   if (material === undefined)
     throw new HsmError('wrapped-key', 'the wrapped key does not unwrap to a key of this type');
+  if (isEarlierOaepRisk(parts, wrapping, mechanism, material) && imposesAttributes(parts, wrapping))
+    throw new HsmError('wrapped-key', EARLIER_PAIR);
   return material;
 }
+
+const isEarlierOaepRisk = ({ hsm }: Hsm, half: HsmObject, { type }: Mechanism, key: KeyObject): boolean =>
+  type === CKM.RSA_PKCS_OAEP && mayBeEarlierTemporaryKey(hsm.vault, inSoftware(half), key);
+
+/** Any other unwrapping key yields the content of a whole blob as a readable key, so splitting the blob gains nothing. */
+const imposesAttributes = ({ keys }: Hsm, unwrapping: HsmObject): boolean =>
+  nested(unwrapping.attributes, 'UNWRAP_TEMPLATE').size > 0 || keys.wasEverTrusted(unwrapping);
