@@ -15,10 +15,12 @@ import { keyOperations } from '../../src/hsm/operations/keys.ts';
 import { objectOperations } from '../../src/hsm/operations/objects.ts';
 import { templateOf } from '../../src/hsm/protocol/attributes.ts';
 import {
-  MAX_EXPORTS,
   MAX_EXPORTS_OF_KEY,
   MAX_EXPORTS_OF_USER,
-  MAX_ROUTINE_EXPORTS_OF_USER,
+  MAX_UNRESERVED_EXPORTS,
+  RESERVED_EXPORTS_OF_KEY,
+  ROUTINE_PART_OF_QUOTA,
+  userRoles,
 } from '../../src/hsm/protocol/values.ts';
 import { wrapToHost } from '../../src/hsm/unlock/wraps.ts';
 import type { Session } from '../../src/hsm/users/sessions.ts';
@@ -91,17 +93,17 @@ test('routine wraps never use up the receipts, and a new recipient of a stored k
   await wrap(handle, wrapping, 3);
   assert.equal(vault.count('export'), MAX_EXPORTS_OF_KEY);
 
-  for (let i = MAX_EXPORTS_OF_KEY; i < MAX_ROUTINE_EXPORTS_OF_USER; i += 1)
-    vault.draft('export', `x/${i}`, { receipt });
+  const routine = RESERVED_EXPORTS_OF_KEY + MAX_EXPORTS_OF_USER * ROUTINE_PART_OF_QUOTA;
+  for (let i = MAX_EXPORTS_OF_KEY; i < routine; i += 1) vault.draft('export', `x/${i}`, { receipt });
   const template = templateOf({ VALUE_LEN: 32, EXTRACTABLE: true });
   const passing = await operations.generateSecret({ mechanism: CKM.AES_KEY_GEN, template }, ALICE);
   assert.ok((await wrap(passing.handle, wrapping)).receipt.length > 0);
-  assert.equal(vault.count('export'), MAX_ROUTINE_EXPORTS_OF_USER);
+  assert.equal(vault.count('export'), routine);
   const store = async () =>
     operations.copyObject({ ...passing, template: templateOf({ TOKEN: true }) }, ALICE);
   await assert.rejects(store, { code: 'prohibited' });
   await wrap(draftKey(vault), wrapping);
-  assert.equal(vault.count('export'), MAX_ROUTINE_EXPORTS_OF_USER + 1);
+  assert.equal(vault.count('export'), routine + 1);
   local.drop();
 });
 
@@ -141,13 +143,37 @@ test('a user who has used up its receipts stops no other, and frees them once th
     [copy, { ...copy, handle: 'deleted0' }].map((each) => active.keys.lacksReceipts(each)),
     [true, false],
   );
+  local.drop();
+});
 
-  // Stored objects no longer add to a quota once the cluster is half full.
-  for (let i = 0; i < MAX_EXPORTS_OF_USER; i += 1)
-    vault.draft('export', `${draftKey(vault, 'bob')}/0`, ofBob);
-  await wrap(bob);
-  for (let i = 0; i < MAX_EXPORTS / 2; i += 1) vault.draft('export', `other${i}/0`, ofAlice);
-  await assert.rejects(wrap(bob), { code: 'full' });
+test('six users who use up their quotas leave a seventh all of its own', async () => {
+  const { local, active, vault } = await activeHsm('shares');
+  const operations = keyOperations(active);
+  const [[, admin] = assert.fail()] = vault.entries('user');
+  const addUser = (user: string) =>
+    vault.draft('user', user, { ...admin, role: userRoles.indexOf('crypto-user') });
+  const others = ['u1', 'u2', 'u3', 'u4', 'u5', 'u6'];
+  for (const user of [...others, 'alice']) addUser(user);
+  const quota = Math.floor(MAX_UNRESERVED_EXPORTS / 7);
+  const wrap = async (user: string, handle: string) =>
+    operations.wrapKey({ handle, wrappingHandle: draftKey(vault, user), mechanism: 2 }, { ...ALICE, user });
+  const useUp = async (user: string) => {
+    const [kept, handle] = [draftKey(vault, user), draftKey(vault, user)];
+    const { receipt } = await wrap(user, kept);
+    for (let i = 1; i < quota; i += 1) vault.draft('export', `${kept}/${i}`, { receipt });
+    for (let i = 0; i <= RESERVED_EXPORTS_OF_KEY; i += 1) await wrap(user, handle);
+    await assert.rejects(wrap(user, handle), { code: 'full' });
+    return { kept, receipt };
+  };
+  for (const user of others) await useUp(user);
+  const { kept, receipt } = await useUp('alice');
+
+  // A user who is added after the others took everything still has the room that is reserved for its keys.
+  for (let i = 0; i < 7; i += 1) vault.draft('export', `${kept}/rest${i}`, { receipt });
+  addUser('late');
+  const handle = draftKey(vault, 'late');
+  for (let i = 0; i < RESERVED_EXPORTS_OF_KEY; i += 1) await wrap('late', handle);
+  await assert.rejects(wrap('late', handle), { code: 'full' });
   local.drop();
 });
 

@@ -1,9 +1,9 @@
 /**
- * Limits the stored receipts of each user, because a cluster must fit into a backup. One user cannot use up the
- * receipts of the others, and frees its own by deleting keys. The evidence is moved rather than erased: a receipt is
- * removed only after the server has recorded it for the custody report, and the audit log gets its statement.
+ * Limits the stored receipts, because a cluster must fit into a backup. The room is divided in advance, so that users
+ * cannot take it from each other: every stored key has room for its first two recipients, and the rest is split equally
+ * among the crypto users. A user frees its quota by deleting keys. The evidence is moved rather than erased: a receipt
+ * is removed only after the server has recorded it for the custody report, and the audit log gets its statement.
  */
-import type { ValueOf } from '../files/objects.ts';
 import type { HsmObject } from '../objects/object.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { decodeReceipt, type ExportStatement } from '../protocol/receipts.ts';
@@ -12,7 +12,10 @@ import {
   MAX_EXPORTS_OF_KEY,
   MAX_EXPORTS_OF_USER,
   MAX_ROUTINE_EXPORTS_OF_KEY,
-  MAX_ROUTINE_EXPORTS_OF_USER,
+  MAX_UNRESERVED_EXPORTS,
+  RESERVED_EXPORTS_OF_KEY,
+  ROUTINE_PART_OF_QUOTA,
+  userRoles,
 } from '../protocol/values.ts';
 import type { UnlockedHsm } from '../unlocked-hsm.ts';
 import { type Keys, receiptPrefix } from './keys.ts';
@@ -20,13 +23,24 @@ import { type Keys, receiptPrefix } from './keys.ts';
 type Recipient = Pick<ExportStatement, 'wrappingHandle' | 'wrappingKey'>;
 
 const recipientOf = ({ wrappingKey, wrappingHandle }: Recipient): string => wrappingKey ?? wrappingHandle;
-const statementOf = (receipt: Uint8Array): ExportStatement => JSON.parse(decodeReceipt(receipt).statement);
+const prefixOf = (id: string): string => id.slice(0, id.indexOf('/') + 1);
+
+interface Summary {
+  readonly user: string;
+  readonly recipient: string;
+}
+
+/** The receipts that count against quotas, which are all but the reserved ones. */
+interface Usage {
+  readonly ofUser: ReadonlyMap<string, number>;
+  readonly total: number;
+}
 
 /** Decides which receipts are stored, and which may be removed. */
 export class ReceiptQuota {
   readonly #hsm: UnlockedHsm;
   readonly #keys: Keys;
-  readonly #users = new WeakMap<ValueOf<'export'>, string>();
+  readonly #summaries = new WeakMap<Uint8Array, Summary>();
 
   constructor(hsm: UnlockedHsm, keys: Keys) {
     this.#hsm = hsm;
@@ -39,40 +53,47 @@ export class ReceiptQuota {
    */
   isToStore(key: HsmObject, to: Recipient): boolean {
     const earlier = this.#keys.exports(receiptPrefix(key));
-    const hasRoom = this.#count(key.owner) < MAX_ROUTINE_EXPORTS_OF_USER && !this.#isHalfFull();
-    if (hasRoom && earlier.length < MAX_ROUTINE_EXPORTS_OF_KEY) return true;
-    const isRepeated = earlier.some((receipt) => recipientOf(statementOf(receipt)) === recipientOf(to));
+    const { ofUser, total } = this.#usage();
+    const hasRoom =
+      (ofUser.get(key.owner) ?? 0) < this.#quota() * ROUTINE_PART_OF_QUOTA &&
+      total < MAX_UNRESERVED_EXPORTS / 2;
+    if (hasRoom && earlier.length < MAX_ROUTINE_EXPORTS_OF_KEY && !this.#isFull()) return true;
+    const isRepeated = earlier.some((receipt) => this.#summaryOf(receipt).recipient === recipientOf(to));
     return !isRepeated && !this.#keys.isTransient(key);
   }
 
   /**
-   * Throws `full`. Each stored object adds one to its owner's quota, so that a user can export all of its keys. That
-   * ends when the cluster is half full, which keeps the other half for the remaining users.
+   * Throws `full`. Quotas can be overdrawn: they shrink when an administrator adds users, and the reserved receipts of a
+   * deleted key count until they are removed. So the totals are checked too.
    */
   requireRoom(key: HsmObject): void {
-    const owned = this.#isHalfFull()
-      ? 0
-      : this.#keys.allStored().filter(({ owner }) => owner === key.owner).length;
-    if (
-      this.#keys.exports(receiptPrefix(key)).length >= MAX_EXPORTS_OF_KEY ||
-      this.#count(key.owner) >= MAX_EXPORTS_OF_USER + owned ||
-      this.#hsm.vault.count('export') >= MAX_EXPORTS
-    )
+    const earlier = this.#keys.exports(receiptPrefix(key));
+    const recipients = new Set(earlier.map((receipt) => this.#summaryOf(receipt).recipient));
+    const { ofUser, total } = this.#usage();
+    const used = ofUser.get(key.owner) ?? 0;
+    const hasRoom =
+      recipients.size < RESERVED_EXPORTS_OF_KEY
+        ? used <= MAX_EXPORTS_OF_USER
+        : used < this.#quota() && total < MAX_UNRESERVED_EXPORTS;
+    if (!hasRoom || earlier.length >= MAX_EXPORTS_OF_KEY || this.#isFull())
       throw new HsmError(
         'full',
-        'a key has at most 100 stored receipts, a user about 1,000, and a cluster 10,000: wrap it under a key that it was wrapped under before, or delete keys that have left',
+        `a key has at most 100 stored receipts, and a user ${this.#quota()} besides those of each key's first two recipients: wrap it under a key that it was wrapped under before, or delete keys that have left`,
       );
   }
 
   /** Returns the ids of the receipts of deleted keys, if their user or the cluster has used half of its quota. */
   removable(): ReadonlySet<string> {
-    if (this.#hsm.vault.count('export') <= MAX_EXPORTS_OF_USER / 2) return new Set();
-    const [counts, isHalfFull] = [this.#counts(), this.#isHalfFull()];
+    const [{ vault }, half] = [this.#hsm, this.#quota() / 2];
+    if (vault.count('export') <= half) return new Set();
+    const { ofUser, total } = this.#usage();
     const present = new Set(this.#keys.all().map(receiptPrefix));
-    const ids = [...this.#hsm.vault.entries('export')]
-      .filter(([, stored]) => isHalfFull || (counts.get(this.#userOf(stored)) ?? 0) > MAX_EXPORTS_OF_USER / 2)
-      .map(([id]) => id);
-    return new Set(ids.filter((id) => !present.has(id.slice(0, id.indexOf('/') + 1))));
+    const isShort = (user: string) => total >= MAX_UNRESERVED_EXPORTS / 2 || (ofUser.get(user) ?? 0) > half;
+    return new Set(
+      [...vault.entries('export')]
+        .filter(([id, { receipt }]) => !present.has(prefixOf(id)) && isShort(this.#summaryOf(receipt).user))
+        .map(([id]) => id),
+    );
   }
 
   /** Removes the `removable` ones among the receipts that the server has recorded. */
@@ -91,26 +112,37 @@ export class ReceiptQuota {
     });
   }
 
-  #isHalfFull(): boolean {
-    return this.#hsm.vault.count('export') >= MAX_EXPORTS / 2;
+  #isFull(): boolean {
+    return this.#hsm.vault.count('export') >= MAX_EXPORTS;
   }
 
-  #count(user: string): number {
-    return this.#counts().get(user) ?? 0;
+  /** The quota of each user. It depends only on the number of crypto users, which administrators decide. */
+  #quota(): number {
+    const users = [...this.#hsm.vault.entries('user')].filter(
+      ([, { role }]) => userRoles[role] === 'crypto-user',
+    );
+    return Math.min(MAX_EXPORTS_OF_USER, Math.floor(MAX_UNRESERVED_EXPORTS / users.length));
   }
 
-  #counts(): ReadonlyMap<string, number> {
-    const counts = new Map<string, number>();
-    for (const [, stored] of this.#hsm.vault.entries('export')) {
-      const user = this.#userOf(stored);
-      counts.set(user, (counts.get(user) ?? 0) + 1);
+  #usage(): Usage {
+    const reserved = new Map(this.#keys.allStored().map((key) => [receiptPrefix(key), [] as string[]]));
+    const ofUser = new Map<string, number>();
+    for (const [id, { receipt }] of this.#hsm.vault.entries('export')) {
+      const { user, recipient } = this.#summaryOf(receipt);
+      const recipients = reserved.get(prefixOf(id));
+      if (recipients && recipients.length < RESERVED_EXPORTS_OF_KEY && !recipients.includes(recipient))
+        recipients.push(recipient);
+      else ofUser.set(user, (ofUser.get(user) ?? 0) + 1);
     }
-    return counts;
+    return { ofUser, total: [...ofUser.values()].reduce((sum, count) => sum + count, 0) };
   }
 
-  #userOf(stored: ValueOf<'export'>): string {
-    const user = this.#users.get(stored) ?? statementOf(stored.receipt).user;
-    this.#users.set(stored, user);
-    return user;
+  #summaryOf(receipt: Uint8Array): Summary {
+    const known = this.#summaries.get(receipt);
+    if (known !== undefined) return known;
+    const statement: ExportStatement = JSON.parse(decodeReceipt(receipt).statement);
+    const summary = { user: statement.user, recipient: recipientOf(statement) };
+    this.#summaries.set(receipt, summary);
+    return summary;
   }
 }

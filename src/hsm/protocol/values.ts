@@ -121,8 +121,12 @@ export const MAX_OBJECT_SIZE = 8 * 1024;
 export const MAX_LABEL_SIZE = 1024;
 export const MAX_EXPORTS = 10_000;
 export const MAX_EXPORTS_OF_KEY = 100;
+/** Every stored key has room for the receipts of this many recipients, outside the quota of its owner. */
+export const RESERVED_EXPORTS_OF_KEY = 2;
+/** The crypto users have equal quotas of the other receipts, of at most MAX_EXPORTS_OF_USER. */
+export const MAX_UNRESERVED_EXPORTS = MAX_EXPORTS - RESERVED_EXPORTS_OF_KEY * MAX_KEYS;
 export const MAX_EXPORTS_OF_USER = 1000;
-/** Receipts that tell the custody report nothing new are stored only while the user, and the key, have fewer. */
-export const MAX_ROUTINE_EXPORTS_OF_USER = 200;
+/** Receipts that tell the custody report nothing new are stored only within this part of a quota, and while the key has few. */
+export const ROUTINE_PART_OF_QUOTA = 1 / 5;
 export const MAX_ROUTINE_EXPORTS_OF_KEY = 10;
 export const MAX_SESSIONS = 900;
