@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { type TestContext, test } from 'node:test';
-import type { TLSSocket } from 'node:tls';
+import { getCACertificates, setDefaultCACertificates, type TLSSocket } from 'node:tls';
 import { resolveHost } from '../../src/services/kms/key-stores/external/addresses.ts';
 import { ProxyTransport } from '../../src/services/kms/key-stores/external/transport.ts';
 import { certificateFor } from '../support/xks-proxy.ts';
@@ -16,14 +16,18 @@ const certificate = certificateFor(HOST);
 const request = (pool?: string, host = HOST) => ({ host, path: '/', body: '', pool, sign: () => ({}) });
 
 /** Starts a proxy that answers anything, and a transport that may call it. */
-async function start(t: TestContext, maxIdle?: number) {
+async function start(
+  t: TestContext,
+  maxIdle?: number,
+  trust: { readonly ca: string | undefined } = { ca: certificate.cert },
+) {
   const sockets: TLSSocket[] = [];
   const server = createServer({ ...certificate, maxVersion: 'TLSv1.2' }, (_request, reply) => reply.end());
   server.keepAliveTimeout = 0;
   server.on('secureConnection', (socket) => sockets.push(socket));
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const { port } = server.address() as AddressInfo;
-  const entry = { host: HOST, networks: ['127.0.0.1'], port, ca: certificate.cert, timeoutMs: 60_000 };
+  const entry = { host: HOST, networks: ['127.0.0.1'], port, ...trust, timeoutMs: 60_000 };
   const network = { allowList: () => [entry], resolve: async () => ['127.0.0.1'], isDrill: () => false };
   const transport = new ProxyTransport(network, maxIdle);
   t.after(() => {
@@ -49,6 +53,18 @@ test('a proxy that sends data on an idle connection loses it', async (t) => {
     socket.write(Buffer.alloc(32 * 2 ** 20), (error) => error || socket.destroyed || done());
   assert.equal(await outcomeOf(socket, flood), 'closed');
   assert.equal((await transport.post(request('a'))).status, 200);
+});
+
+test('a proxy without a CA of its own is checked against the present default CAs', async (t) => {
+  const { transport } = await start(t, undefined, { ca: undefined });
+  const defaults = getCACertificates();
+  t.after(() => setDefaultCACertificates(defaults));
+  await assert.rejects(transport.post(request('a')), /self-signed/);
+  setDefaultCACertificates([certificate.cert]);
+  assert.equal((await transport.post(request('a'))).status, 200);
+  // The open connection is not used after its CA was removed.
+  setDefaultCACertificates(defaults);
+  await assert.rejects(transport.post(request('a')), /self-signed/);
 });
 
 test('a proxy cannot make the server repeat the TLS handshake', async (t) => {

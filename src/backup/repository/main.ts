@@ -2,6 +2,11 @@
 
 import { TaskQueue } from '../../core/task-queue.ts';
 import { BucketClient } from '../../platform/bucket/client.ts';
+import {
+  authoritiesFile,
+  followExtraAuthorities,
+  TrustMaterial,
+} from '../../platform/files/trust/material.ts';
 import { serveCalls } from '../../platform/processes/call-process.ts';
 import type { RepositoryPlace } from './access.ts';
 import { bucketRepository } from './bucket.ts';
@@ -9,6 +14,9 @@ import { RepositoryCipher } from './cipher.ts';
 import { writeCopy } from './copies.ts';
 import { folderRepository } from './folder.ts';
 import type { UnguardedAccess } from './removals.ts';
+
+const { NODE_EXTRA_CA_CERTS: extra } = process.env;
+if (extra) followExtraAuthorities(new TrustMaterial(authoritiesFile('NODE_EXTRA_CA_CERTS', extra)));
 
 serveCalls(({ path, bucket }: RepositoryPlace, progress): UnguardedAccess => {
   const repository = bucket

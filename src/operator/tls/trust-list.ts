@@ -3,16 +3,16 @@
  * alerts derive from it. The clients of the database and of buckets also run in other processes, so each has a
  * `TrustMaterial` of its own on the same files. The certificates of HSM clusters belong to tenants, and are not listed.
  */
-import { getCACertificates, setDefaultCACertificates } from 'node:tls';
 import type { Log } from '../../core/log.ts';
 import { type PostgresAddress, trustSourcesOf } from '../../platform/database/postgres/address.ts';
 import {
   authorities,
   authoritiesFile,
+  followExtraAuthorities,
   TrustMaterial,
   type TrustSource,
 } from '../../platform/files/trust/material.ts';
-import { certificatesIn, type TlsCertificate, Validity } from '../../platform/files/trust/validity.ts';
+import { type TlsCertificate, Validity } from '../../platform/files/trust/validity.ts';
 import type { AllowedProxy } from '../../platform/service/platform.ts';
 import type { LiveSettings } from '../../settings/live.ts';
 import { authorityPath } from './authority-files.ts';
@@ -107,17 +107,6 @@ function logChanges<T>(material: TrustMaterial<T>, log: Log): TrustMaterial<T> {
     before = validity;
   });
   return material;
-}
-
-/** Node reads NODE_EXTRA_CA_CERTS only at its start. */
-function followExtraAuthorities(extra: TrustMaterial<string> | undefined): void {
-  extra?.follow(() => {
-    if (extra.rejection === undefined)
-      setDefaultCACertificates([
-        ...getCACertificates('bundled'),
-        ...certificatesIn(extra.current).map(String),
-      ]);
-  });
 }
 
 const proxyValidities = new WeakMap<AllowedProxy, Validity>();

@@ -5,11 +5,11 @@
  */
 import { createPublicKey, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { createSecureContext } from 'node:tls';
+import { createSecureContext, getCACertificates, setDefaultCACertificates } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '../../../core/errors.ts';
 import { repeat } from '../../../core/repeat.ts';
-import { type Purpose, type TlsCertificate, Validity } from './validity.ts';
+import { certificatesIn, type Purpose, type TlsCertificate, Validity } from './validity.ts';
 
 /** A configured certificate or key is unreadable or malformed, or the two do not match. */
 export class TlsError extends Error {
@@ -97,6 +97,20 @@ export const authorities = (name: string, read: () => string): TrustSource<strin
 
 export const authoritiesFile = (setting: string, path: string): TrustSource<string> =>
   authorities(`${setting} ${path}`, () => readFileSync(path, 'utf8'));
+
+/**
+ * Keeps the default CAs of this thread current, because Node reads NODE_EXTRA_CA_CERTS only at its start. Code that keeps
+ * a TLS context with the default CAs MUST replace it when `getCACertificates()` returns another array.
+ */
+export function followExtraAuthorities(extra: TrustMaterial<string> | undefined): void {
+  extra?.follow(() => {
+    if (extra.rejection === undefined)
+      setDefaultCACertificates([
+        ...getCACertificates('bundled'),
+        ...certificatesIn(extra.current).map(String),
+      ]);
+  });
+}
 
 /** The source of a certificate with its chain, and its key. */
 export const certificateFiles = (

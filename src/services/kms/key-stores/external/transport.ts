@@ -4,7 +4,7 @@ import type { OutgoingHttpHeaders } from 'node:http';
 import { Agent, type RequestOptions, request } from 'node:https';
 import { isIP, type LookupFunction } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { createSecureContext, type SecureContext } from 'node:tls';
+import { createSecureContext, getCACertificates, type SecureContext } from 'node:tls';
 import type { AllowedProxy } from '../../../../platform/service/platform.ts';
 import { allowedAddresses } from './addresses.ts';
 import { ProxyFailure } from './failures.ts';
@@ -74,10 +74,17 @@ class StaleConnection extends Error {}
 
 const UNLISTED = {};
 
+interface Trust {
+  /** The CAs of the entry, or else the default ones, which follow NODE_EXTRA_CA_CERTS. */
+  readonly authorities: string | readonly string[];
+  readonly id: string;
+  readonly secureContext: SecureContext;
+}
+
 export class ProxyTransport {
   readonly #network: Network;
   readonly #pools: Pools;
-  readonly #trust = new WeakMap<object, { readonly id: string; readonly secureContext: SecureContext }>();
+  readonly #trust = new WeakMap<object, Trust>();
 
   constructor(network: Network, maxIdle = MAX_IDLE_CONNECTIONS) {
     this.#network = network;
@@ -118,7 +125,7 @@ export class ProxyTransport {
       secureContext,
       rejectUnauthorized: true,
       agent: pool === undefined ? false : this.#pools,
-      // A connection is not reused after the entry that allowed it has changed.
+      // A connection is not reused after the entry or the CAs that allowed it have changed.
       pool: `${pool} ${host} ${id}`,
     };
   }
@@ -137,9 +144,13 @@ export class ProxyTransport {
         );
   }
 
-  #trustOf(entry: AllowedProxy | undefined) {
-    const trust = this.#trust.get(entry ?? UNLISTED) ?? {
-      id: hash('sha256', JSON.stringify(entry ?? UNLISTED)),
+  #trustOf(entry: AllowedProxy | undefined): Trust {
+    const authorities = entry?.ca ?? getCACertificates();
+    const known = this.#trust.get(entry ?? UNLISTED);
+    if (known?.authorities === authorities) return known;
+    const trust = {
+      authorities,
+      id: hash('sha256', JSON.stringify([entry, authorities])),
       secureContext: createSecureContext({
         minVersion: 'TLSv1.2',
         ca: entry?.ca,
