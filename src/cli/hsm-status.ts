@@ -10,6 +10,9 @@ export const clustersText = ({ HsmClusters: clusters }: HsmStatus): readonly str
       `  ${HsmId} at ${Address}: ${Command === undefined && Problem !== undefined ? `${State}. ${Problem}` : State}`,
       ...(Command === undefined ? [] : [`    ${Command}`]),
     ]),
+    ...(cluster.CertificateExpires === undefined
+      ? []
+      : [`  certificate until ${cluster.CertificateExpires}`]),
     ...cluster.UnerasedHsms.map(
       (id) => `  ${id}: deleted, but NOT ERASED. Its machine has the keys until it connects again.`,
     ),

@@ -1,5 +1,6 @@
 /** The expiry of a cluster's certificate is an outage that its administrator ends with one command. */
 import assert from 'node:assert/strict';
+import { X509Certificate } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -119,6 +120,14 @@ test('an HSM takes a certificate only from an administrator, and only for its ow
       code: 'refused',
       message,
     });
+});
+
+test('status shows the date of the certificate long before it expires', async () => {
+  const { Certificates } = await user.reaches(cluster, ({ State }) => State === 'ACTIVE');
+  const dates = [Certificates?.ClusterCertificate ?? '', user.ca.certificate].map((pem) =>
+    Date.parse(new X509Certificate(pem).validTo),
+  );
+  assert.ok((await status()).includes(`certificate until ${new Date(Math.min(...dates)).toISOString()}`));
 });
 
 test('while the certificate is expired, every state says so', async () => {

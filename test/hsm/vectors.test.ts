@@ -9,6 +9,7 @@ import { decodeValue, encodeValue } from '../../src/hsm/files/objects.ts';
 import { openMessage } from '../../src/hsm/keys/message-cipher.ts';
 import { objectOf } from '../../src/hsm/objects/object.ts';
 import { checkAudit } from '../../src/hsm/protocol/audit.ts';
+import { keyFingerprintOf, parseCertificate, renewalHash, renewalIn } from '../../src/hsm/protocol/chain.ts';
 import { readReceipt } from '../../src/hsm/protocol/receipts.ts';
 import { formatCode, parseCode } from '../../src/hsm/unlock/code.ts';
 import { openWithHost, openWithUnlockKey, unlockKeyOf } from '../../src/hsm/unlock/wraps.ts';
@@ -95,6 +96,22 @@ test('an old receipt is valid', () => {
   const stated = readReceipt(bytes(receipt), new X509Certificate(anchor));
   assert.ok(stated.type === 'export');
   assert.deepEqual([stated.type, stated.handle, stated.lineage], [type, handle, lineage]);
+});
+
+test('a renewed cluster keeps its bytes, and its receipts verify under the new CA alone', () => {
+  const { cluster, hash, receipt } =
+    readVectors<Record<'cluster' | 'hash' | 'receipt', string>>('hsm-renewal');
+  const value = decodeValue('cluster', bytes(cluster));
+  assert.equal(encodeValue('cluster', value).toString('base64'), cluster);
+  const renewal = value.renewal ?? assert.fail('no renewal');
+  assert.equal(renewalHash(renewal), hash);
+  const family = keyFingerprintOf(parseCertificate(value.certificate));
+  const under = (anchor: string) => readReceipt(bytes(receipt), parseCertificate(anchor), family);
+  assert.equal(under(renewal.trustAnchor).type, 'export');
+  assert.throws(() => under(value.trustAnchor), { code: 'untrusted' });
+  const [pem = ''] =
+    /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/.exec(`${bytes(receipt)}`) ?? [];
+  assert.equal(renewalIn(parseCertificate(pem)), hash);
 });
 
 test('an old store and its audit log can be opened', async () => {

@@ -4,7 +4,7 @@ import { addressText, RENEW_COMMAND } from '../../../hsm/client/address.ts';
 import { flag, listOf, structure, text, type ValueOf } from '../../../platform/service/operator/shapes.ts';
 import type { ExternalStoreRecord, KeyStoreRecord, KeyStores } from '../../kms/index.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
-import { hasExpired } from '../cluster/certificates.ts';
+import { expiryOfCluster, hasExpired } from '../cluster/certificates.ts';
 import { clusterState, isServing } from '../cluster/describe.ts';
 import { hsmCommand } from '../cluster/hsm-command.ts';
 import { hsmProblem } from '../cluster/hsm-problem.ts';
@@ -37,11 +37,13 @@ const cluster = structure(
     State: text,
     /** `attended` or `unattended`. */
     Start: text,
+    /** When the certificate of the cluster or of its CA expires (ISO 8601). Absent until the cluster is initialized. */
+    CertificateExpires: text,
     Hsms: listOf(hsm),
     /** The ids of HSMs that were deleted while their machine could not be reached, and still have their keys. */
     UnerasedHsms: listOf(text),
   },
-  ['Device', 'HsmBackupId', 'HsmBackupCreated', 'Problem'],
+  ['CertificateExpires', 'Device', 'HsmBackupId', 'HsmBackupCreated', 'Problem'],
 );
 const keyStore = structure(
   {
@@ -92,6 +94,7 @@ export async function hsmStatus({ cloudHsm, keyStores, clusterBackups }: HsmStat
 const shownCluster = (of: ClusterRecord, parts: CloudHsm) => ({
   State: clusterState(of, parts.host).State,
   Start: of.start,
+  ...(of.initialization && { CertificateExpires: new Date(expiryOfCluster(of)).toISOString() }),
   Hsms: of.hsms.map((each) => shownHsm(of, each, parts)),
   UnerasedHsms: of.lost?.map(({ id }) => id) ?? [],
 });
