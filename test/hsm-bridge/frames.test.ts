@@ -152,6 +152,26 @@ test('calls of 4 MiB succeed, and one that is too large fails alone and is logge
   log.length = 0;
 });
 
+test('large calls share a budget, which small ones do not need and a disconnect frees', async () => {
+  await using app = new TestApplication(cluster);
+  const session = await app.login();
+  const digest = async (size: number) => {
+    await app.call('C_DigestInit', session, mechanism(CKM.SHA256));
+    return app.result('C_Digest', session, input(Buffer.alloc(size)), ROOMY);
+  };
+  // These clients announce 256 MiB in all, and send none of it.
+  const idle = Array.from({ length: 16 }, () => new TestApplication(cluster));
+  for (const { toBridge } of idle) toBridge.write(Buffer.concat([u32(1), u32(0), u32(16 * 1024 * 1024)]));
+  await nextTurn();
+  assert.equal(await digest(5 * 1024 * 1024), 'CKR_DATA_LEN_RANGE');
+  assert.equal(await digest(1024), 'CKR_OK');
+  await idle.pop()?.[Symbol.asyncDispose]();
+  // The second fits only if the first has returned its part.
+  for (const size of [9, 9]) assert.equal(await digest(size * 1024 * 1024), 'CKR_OK');
+  for (const each of idle) await each[Symbol.asyncDispose]();
+  log.length = 0;
+});
+
 test('a frame that is too large is discarded as it arrives', async () => {
   await using app = new TestApplication(cluster);
   app.toBridge.write(Buffer.concat([u32(1), u32(0), u32(0xffff_ffff), Buffer.alloc(1024 * 1024)]));

@@ -1,19 +1,22 @@
 /** The bridge as a service: docs/use/pkcs11.md. */
 import assert from 'node:assert/strict';
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { after, type TestContext, test } from 'node:test';
+import { promisify } from 'node:util';
 import { addressText } from '../../src/hsm/client/address.ts';
 import { root } from '../clients/environment.ts';
 import { lockholmMain } from '../support/environment.ts';
 import { TestCluster } from '../support/hsm-cluster.ts';
 import { HsmCommands } from '../support/hsm-command.ts';
+import { clientModule } from '../support/p11-kit.ts';
 import { requirePrograms } from '../support/programs.ts';
+import { PIN } from './application.ts';
 
-await requirePrograms('systemd-analyze', 'systemd-socket-activate');
+await requirePrograms('p11-kit', 'systemd-analyze', 'systemd-socket-activate');
 const cluster = new TestCluster();
 after(() => cluster.remove());
 const hsm = await cluster.active();
@@ -26,9 +29,9 @@ const environment = () => ({
 });
 
 /** Starts a program. Returns a function that waits until it has printed a text. */
-function start(t: TestContext, program: string, args: readonly string[]) {
+function start(t: TestContext, program: string, args: readonly string[], env: NodeJS.ProcessEnv = {}) {
   const child: ChildProcess = spawn(program, args, {
-    env: { PATH: process.env.PATH, ...environment() },
+    env: { PATH: process.env.PATH, ...environment(), ...env },
     cwd: cluster.folder,
   });
   t.after(() => child.kill());
@@ -51,6 +54,37 @@ test('systemd accepts the units', () => {
   });
   const { status, stderr } = spawnSync('systemd-analyze', ['verify', ...units], { encoding: 'utf8' });
   assert.equal(status, 0, stderr);
+});
+
+test('the start limit is reached by a bridge that keeps failing', () => {
+  const unit = readFileSync(join(root, 'packaging', 'lockholm-pkcs11.service'), 'utf8');
+  const [unitSection = '', serviceSection = ''] = unit.split('[Service]');
+  const setting = (section: string, name: string) =>
+    Number(
+      section
+        .split('\n')
+        .find((line) => line.startsWith(`${name}=`))
+        ?.slice(name.length + 1),
+    );
+  // A failing start may take as long as a handshake's timeout. With systemd's default interval, it would restart for ever.
+  const secondsOfStart = setting(serviceSection, 'RestartSec') + 10;
+  assert.ok(
+    setting(unitSection, 'StartLimitBurst') * secondsOfStart < setting(unitSection, 'StartLimitIntervalSec'),
+  );
+});
+
+test('the bridge waits for a server that is down, and for one HSM although another is refused', async (t) => {
+  const waits = (args: readonly string[], env: NodeJS.ProcessEnv) =>
+    start(t, process.execPath, [...bridge, ...args], env)('waiting for an HSM');
+  const other = new TestCluster('cluster-otherother2');
+  t.after(() => other.remove());
+  const refused = addressText((await other.first()).address);
+  await waits(['--cluster-id', cluster.clusterId, '--data', commands.path('no-server')], {
+    LOCKHOLM_HSM: undefined,
+  });
+  await waits([], { LOCKHOLM_HSM: `127.0.0.1:1,${refused}` });
+  // Waiting would not cure this.
+  await commands.fails(1, /./, 'pkcs11', '--hsm', refused);
 });
 
 test('with a socket from systemd, an application waits until the HSM is unlocked', async (t) => {
@@ -88,4 +122,41 @@ test('the socket gets the owner and the group that are named', async (t) => {
     'cannot be given',
   );
   assert.ok(!existsSync(commands.path('other.sock')));
+});
+
+test('a client that connects before the socket has its group is disconnected', {
+  timeout: 60_000,
+}, async (t) => {
+  mkdirSync(commands.path('bin'));
+  chmodSync(
+    commands.write(
+      'bin/chown',
+      '#!/bin/sh\n: > listening\nwhile [ -d bin ] && [ ! -e connected ]; do sleep 0.05; done\n',
+    ),
+    0o700,
+  );
+  const socket = commands.path('early.sock');
+  const prints = start(t, process.execPath, [...bridge, '--socket', socket, '--socket-group', 'any'], {
+    PATH: `${commands.path('bin')}:${process.env.PATH}`,
+  });
+  await cluster.until(async () => existsSync(commands.path('listening')), 'the socket');
+  const early = connect(socket);
+  const closed = once(early.resume(), 'close');
+  await once(early, 'connect');
+  commands.write('connected', '');
+  await Promise.all([closed, prints('is served')]);
+});
+
+test('through p11-kit, a call of 4 MiB succeeds, and one that is too large fails alone', async (t) => {
+  const socket = commands.path('large.sock');
+  const prints = start(t, process.execPath, [...bridge, '--socket', socket]);
+  await prints('is served');
+  const sizes = [4 * 1024 * 1024, 17 * 1024 * 1024, 16].map(String);
+  const { stdout } = await promisify(execFile)(
+    process.execPath,
+    [join(import.meta.dirname, 'large-calls.ts'), clientModule(), PIN, ...sizes],
+    { env: { P11_KIT_SERVER_ADDRESS: `unix:path=${socket}` } },
+  );
+  assert.equal(stdout, `${sizes[0]}\nCKR_DATA_LEN_RANGE\n16\n`);
+  await prints('C_Encrypt returned CKR_DATA_LEN_RANGE');
 });
