@@ -32,7 +32,6 @@ const tree = new ServerTree({
   engine,
   data,
   witnesses: () => [],
-  anchorRows: async (kept) => kept,
   report: console.error,
 });
 

@@ -7,13 +7,12 @@ import type { FreshRows } from '../platform/audit/fresh-rows/fresh-rows.ts';
 import { accountTable } from '../platform/auth/accounts.ts';
 import type { Leader } from '../platform/database/leader.ts';
 import type { PostgresStore } from '../platform/database/postgres/store.ts';
-import type { FrontRows, Rows } from '../platform/database/rows-contract.ts';
+import type { FrontRows } from '../platform/database/rows-contract.ts';
 import { settingTable, type Table } from '../platform/database/table.ts';
 import { actionTable } from '../platform/service/custodians/actions.ts';
 import { rulesTable } from '../platform/service/custodians/rules.ts';
 import { sharedSettingsTable } from '../settings/shared-row.ts';
 import type { StartContext } from '../settings/start-context.ts';
-import { requireHistory } from './tree/anchor.ts';
 
 /** The end of a start and an approval read these, so a refusal of their rows would leave no way to accept them. */
 const NEEDED_TO_ACCEPT = [
@@ -26,7 +25,6 @@ const NEEDED_TO_ACCEPT = [
 ];
 
 interface CheckedFront extends StartContext {
-  readonly rows: Rows;
   readonly freshRows: FreshRows;
   readonly leader: Leader;
   readonly postgres: PostgresStore | undefined;
@@ -41,12 +39,11 @@ const SAVE_TICK_MS = 1000;
  */
 export async function checkRowsAtStart(
   freshRows: FreshRows,
-  rows: Rows,
   laterTables: readonly Table<object>[],
   isRestored: boolean,
 ): Promise<void> {
   if (isRestored) await freshRows.trust(freshRows.tables.filter(({ backup }) => backup === 'never'));
-  await requireHistory(freshRows, rows);
+  await freshRows.holdIfIncomplete();
   await freshRows.compare([...NEEDED_TO_ACCEPT, ...laterTables]);
 }
 
@@ -80,15 +77,13 @@ export function followJournal(
 }
 
 /** Compares all rows in the background, now and daily. The leader also stores snapshots. */
-export function watchRows({ log, closing, freshRows, leader, rows }: CheckedFront): void {
+export function watchRows({ log, closing, freshRows, leader }: CheckedFront): void {
   const report = (error: Error) => log.warn('rows could not be compared with the journal', { error });
   const stopping = new AbortController();
   const { signal } = stopping;
   let compared = Number.NEGATIVE_INFINITY;
   const comparing = repeatSerially({ tickMs: COMPARE_TICK_MS, report }, signal, async () => {
-    await freshRows.log.catchUp();
-    // The head may have been hidden during the start, and only the leader signs checkpoints regularly.
-    if (freshRows.mode !== 'held') await requireHistory(freshRows, rows);
+    await freshRows.holdIfIncomplete();
     await freshRows.recheck();
     if (performance.now() - compared < DAY_MS) return;
     await freshRows.compare(freshRows.tables, signal);

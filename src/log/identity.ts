@@ -17,7 +17,6 @@ export interface Identity {
 /** `logAccepted` is when `audit new-log` last ran, in ms since the epoch. */
 const identityTable = settingTable.as<Identity & { readonly logAccepted?: number }>();
 const ROW_ID = 'identity';
-export const identityRow = { table: identityTable.name, id: ROW_ID } as const;
 
 /** The ids that stand for a removed row until its removal is accepted. */
 const standIns = new WeakMap<Rows, Identity>();

@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { DatabaseSync } from 'node:sqlite';
 import { test } from 'node:test';
 import { ApiClient } from '../../src/cli/api-client.ts';
 import { checkLog } from '../../src/cli/audit/tenant/check.ts';
@@ -10,16 +9,13 @@ import { fetchEvidence } from '../../src/cli/audit/tenant/fetch.ts';
 import type { Saved } from '../../src/cli/audit/tenant/saved.ts';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { DAY_MS } from '../../src/core/clock.ts';
-import { findProof, requireHistory } from '../../src/log/tree/anchor.ts';
-import { JournalError } from '../../src/platform/audit/contract.ts';
 import { FreshRows } from '../../src/platform/audit/fresh-rows/fresh-rows.ts';
 import { readRetentionStart } from '../../src/platform/audit/journal/retention.ts';
 import { engineAuthenticator } from '../../src/platform/database/engine-authenticator.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import { defineTable, untypedTable } from '../../src/platform/database/table.ts';
 import { withCommit } from '../../src/platform/database/with-commit.ts';
-import { journalPath, storePath } from '../../src/platform/files/data-files.ts';
-import { startSite } from '../backup/site.ts';
+import { journalPath } from '../../src/platform/files/data-files.ts';
 import { engines, folder, setUp } from '../log/tree-site.ts';
 import { ACCOUNT, REGION, startNode } from '../operator/node.ts';
 import { anyCaller } from '../support/any-service.ts';
@@ -28,7 +24,7 @@ import { startProcess, type TestServer } from '../support/server.ts';
 
 const table = defineTable<object>({ ...untypedTable('policy'), isDeciding: true });
 
-/** Starts the node again, with a tree that anchors its rows. `step` runs before and after each commit. */
+/** Starts the node again, with its states of rows. `step` runs before and after each commit. */
 async function restart(site: Awaited<ReturnType<typeof setUp>>, step: () => void = () => undefined) {
   await site.node.stop();
   site.node = await startNode(site.data, engines);
@@ -44,13 +40,13 @@ async function restart(site: Awaited<ReturnType<typeof setUp>>, step: () => void
   const authenticator = engineAuthenticator(engines.engine);
   await fresh.open(authenticator);
   const rows = await openRows(fresh.store, authenticator);
-  await requireHistory(fresh, rows);
+  await fresh.holdIfIncomplete();
   await fresh.compare();
-  const tree = site.tree({ treeRows: rows, anchorRows: (kept) => fresh.anchor(kept, () => findProof(rows)) });
+  const tree = site.tree({ treeRows: rows });
   return { fresh, rows, tree, change: () => rows.commit(table.insert(crypto.randomUUID(), {})) };
 }
 
-test('a kill before or after any commit of a change, its anchor, its checkpoint and its snapshot', async (t) => {
+test('a kill before or after any commit of a change, its checkpoint and its snapshot', async (t) => {
   const site = await setUp(t);
   let steps = 0;
   for (let wasKilled = true; wasKilled; steps += 1) {
@@ -65,38 +61,8 @@ test('a kill before or after any commit of a change, its anchor, its checkpoint 
       );
     await (await restart(site)).tree.publish(0);
   }
-  assert.ok(steps > 14);
+  assert.ok(steps > 10);
   assert.equal((await site.verify()).code, 0);
-});
-
-test('a node that was overtaken keeps the later proof of another node', async (t) => {
-  const site = await setUp(t);
-  const { fresh, rows, tree, change } = await restart(site);
-  await tree.publish(0);
-  async function anchorRows(kept: string | undefined) {
-    await change();
-    const own = await fresh.anchor(kept, () => findProof(rows));
-    await change();
-    await tree.publish(0);
-    return own;
-  }
-  await site.tree({ treeRows: rows, anchorRows }).publish(0);
-  assert.equal(await findProof(rows), fresh.log.proofs.at(-1));
-});
-
-test('a journal that is full for many checkpoints, while rows still change', async (t) => {
-  const site = await setUp(t);
-  const { tree, change } = await restart(site);
-  await tree.publish(0);
-  const full = new JournalError('full', 'no space');
-  t.mock.method(site.node.journal, 'append', () => Promise.reject(full));
-  t.mock.getter(site.node.journal, 'failure', () => full);
-  for (let i = 0; i < 18; i++)
-    await assert.rejects(
-      change().then(() => tree.publish(0)),
-      full,
-    );
-  await (await restart(site)).tree.publish(0);
 });
 
 async function requireNoAlarm(server: TestServer): Promise<void> {
@@ -105,25 +71,6 @@ async function requireNoAlarm(server: TestServer): Promise<void> {
   assert.deepEqual([Count, Incomplete, Held], [0, false, false]);
   assert.doesNotMatch(server.logged(), /last-usage|trusts the rows/);
 }
-
-test('a restore to a point with many anchors after the last checkpoint', async () => {
-  await using site = await startSite();
-  await site.operator('CreateCheckpoint');
-  {
-    using database = new DatabaseSync(storePath(site.path('data')), { timeout: 5000 });
-    database.exec("DELETE FROM row WHERE tbl = 'log-tree' AND id != 'head'");
-  }
-  for (let i = 0; i < 18; i++) {
-    await site.operator('CreateAccount', { Name: `later-${i}` });
-    await assert.rejects(site.operator('CreateCheckpoint'), /removed or replaced/);
-  }
-  await site.saved();
-  await site.lose();
-  await site.restore('data');
-  await site.use('data');
-  await site.operator('BeginNewLog');
-  await requireNoAlarm(site.server());
-});
 
 test("retention, after which a tenant's check fails only if it had not seen the entries", async (t) => {
   const data = join(folder.path, 'expiring');

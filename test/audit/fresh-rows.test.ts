@@ -3,20 +3,12 @@ import { hash, randomInt } from 'node:crypto';
 import { dirname, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
-import { refusedRowOperations } from '../../src/log/operations/refused-rows.ts';
-import { requireHistory } from '../../src/log/tree/anchor.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
-import {
-  authenticChanges,
-  claimIn,
-  ROWS_CHANGED,
-  splitChange,
-} from '../../src/platform/audit/fresh-rows/entries.ts';
+import { ROWS_CHANGED, splitChange } from '../../src/platform/audit/fresh-rows/entries.ts';
 import { FreshRows } from '../../src/platform/audit/fresh-rows/fresh-rows.ts';
 import { ABSENT, keyOf, StateMap, stateOf } from '../../src/platform/audit/fresh-rows/state-map.ts';
 import { openJournal } from '../../src/platform/audit/journal/journal.ts';
 import { lockholmEvent } from '../../src/platform/audit/lockholm-event.ts';
-import { TREE_ROW, treeTable } from '../../src/platform/audit/tree-rows.ts';
 import { ignoreConflict } from '../../src/platform/database/conflict.ts';
 import { type Store, StoreError } from '../../src/platform/database/contract.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
@@ -77,7 +69,6 @@ test('states and pages match the vectors', async (t) => {
   const vectors = readVectors<{
     rows: { table: string; id: string; version: number; content: string; state: string }[];
     page: string;
-    digest: string;
   }>('fresh-rows');
   const { store, start } = await setUp(t);
   const { log } = (await start()).fresh;
@@ -86,7 +77,6 @@ test('states and pages match the vectors', async (t) => {
     assert.equal(stateOf({ ...row, content: Buffer.from(row.content) }), row.state);
     log.states.set(keyOf(row), row.state);
   }
-  assert.equal(log.states.digest, vectors.digest);
   await log.save();
   assert(await store.get('row-states', vectors.page));
 });
@@ -99,12 +89,11 @@ test('the map of states agrees with a plain map while its pages split and empty'
     states.set(key, ABSENT);
     model.delete(key);
   }
-  assert.equal(states.digest, new StateMap(states.pages).digest);
   assert.deepEqual([...states.keysFrom('')], [...model.keys()].sort());
   for (let i = 0; i < 5000; i++) assert.equal(states.get(String(i)), model.get(String(i)) ?? ABSENT);
 });
 
-test('concurrent commits, reads, scans, anchors and snapshots raise no alarm, nor does the next start', async (t) => {
+test('concurrent commits, reads, scans and snapshots raise no alarm, nor does the next start', async (t) => {
   const { start, remove } = await setUp(t);
   const { fresh, rows } = await start();
   const write = async () => {
@@ -117,19 +106,12 @@ test('concurrent commits, reads, scans, anchors and snapshots raise no alarm, no
   const repeat = async (step: () => Promise<unknown>, times = 60) => {
     for (let i = 0; i < times; i++) await step();
   };
-  await Promise.all([
-    ...work.map((step) => repeat(step)),
-    repeat(fresh.log.save, 8),
-    repeat(() => fresh.log.anchor(undefined), 20),
-  ]);
+  await Promise.all([...work.map((step) => repeat(step)), repeat(fresh.log.save, 8)]);
   assert.equal(fresh.refused.size, 0);
   for (const prepare of [async () => undefined, () => remove('row-states', 'root')]) {
     await prepare();
     const next = (await start()).fresh;
-    assert.deepEqual(
-      [await next.compare(), next.log.isIncomplete, next.log.proofs],
-      [[], false, fresh.log.proofs],
-    );
+    assert.deepEqual([await next.compare(), next.log.isIncomplete], [[], false]);
   }
 });
 
@@ -181,106 +163,15 @@ test('an entry that is appended without the key revives no row, and is noticed',
   assert(next.fresh.log.isIncomplete);
 });
 
-test('a genuine entry of another history makes no row current, wherever its number puts it', async (t) => {
-  for (const sequence of [1, 99]) {
-    const { store, start, append } = await setUp(t);
-    await (await start()).rows.commit(table.insert('a', {}));
-    await (await start()).fresh.log.anchor(undefined);
-    const row = { table: table.name, id: 'b', version: 1, content: Buffer.from('{}') };
-    await store.commit({ put: [{ ...row, mac: macOf(row) }] });
-    await append(authenticator, { sequence, rows: [[table.name, 'b', stateOf(row)]] });
-    const { fresh, rows } = await start();
-    if (sequence === 1) assert(fresh.log.isIncomplete);
-    else await assert.rejects(rows.get(table, 'b'), /is old/);
-  }
-});
-
-test('an entry cannot be moved to another anchor', async (t) => {
-  const { journal, start } = await setUp(t);
-  const { fresh, rows } = await start();
-  await fresh.log.anchor(undefined);
-  await rows.commit(table.insert('a', {}));
-  await journal.settled();
-  const claims = await Array.fromAsync(journal.read(1), claimIn);
-  const moved = claims.map((claim) => ({ ...claim, after: 'other' }));
-  assert.deepEqual(await authenticChanges(authenticator, [...claims, ...moved]), claims);
-});
-
-test('an entry that is overwritten before an anchor is noticed', async (t) => {
-  const { journal, start } = await setUp(t);
-  const { fresh, rows } = await start();
-  await rows.commit(table.insert('a', {}));
-  await fresh.log.anchor(undefined);
-  const entries = await Array.fromAsync(journal.read(1));
-  t.mock.method(journal, 'read', () => entries);
-  assert((await start()).fresh.log.isIncomplete);
-});
-
-for (const isRestarted of [false, true])
-  test(`a row that came and went between two anchors cannot be revived${isRestarted ? ', after a restart too' : ''}`, async (t) => {
-    const { store, journal, start, remove } = await setUp(t);
-    const { fresh, rows } = await start();
-    const kept = await fresh.anchor(undefined, async () => undefined);
-    await rows.commit(table.insert('a', {}));
-    const row = (await store.get(table.name, 'a')) ?? assert.fail();
-    await rows.commit(table.delete((await rows.get(table, 'a')) ?? assert.fail()));
-    await fresh.log.flush();
-    await fresh.log.save();
-    const proof = await (isRestarted ? (await start()).fresh : fresh).anchor(kept, async () => kept);
-
-    await store.commit({ put: [row] });
-    await remove('row-states', 'root');
-    const entries = (await Array.fromAsync(journal.read(0))).toSpliced(2, 1);
-    t.mock.method(journal, 'read', () => entries);
-    const next = (await start()).fresh;
-    await next.requireHistory(proof, async () => proof);
-    assert.equal(next.mode, 'held');
-  });
-
-test("the proof in the tree's head outlasts any number of anchors", async (t) => {
-  const { fresh, rows } = await (await setUp(t)).start();
-  const kept = await fresh.anchor(undefined, async () => undefined);
-  assert.equal(await fresh.anchor(kept, async () => kept), kept);
-  for (let i = 0; i < 20; i++) {
-    await rows.commit(table.insert(String(i), {}));
-    assert.notEqual(await fresh.anchor(kept, async () => kept), kept);
-  }
-  assert.deepEqual([fresh.mode, fresh.log.proofs.length], ['serving', 17]);
-});
-
-test('a node that read the head many anchors ago is not held, unless the head still has that proof', async (t) => {
-  const { store, start, remove } = await setUp(t);
-  const { fresh, rows } = await start();
-  const proofs: (string | undefined)[] = [];
-  for (let i = 0; i < 20; i++) {
-    await rows.commit(table.insert(String(i), {}));
-    proofs.push(await fresh.anchor(proofs.at(-1), async () => proofs.at(-1)));
-  }
-  await assert.rejects(
-    fresh.anchor(proofs[0], async () => proofs.at(-1)),
-    { code: 'conflict' },
-  );
-  assert.equal(fresh.mode, 'serving');
-  await fresh.anchor(proofs[0], async () => proofs[0]);
-  assert.equal(fresh.mode, 'held');
-  // Its jobs are still running, and must not read refused rows as a start may.
-  await remove(table.name, '0');
-  assert.equal(await store.get(table.name, '0'), undefined);
-  await assert.rejects(fresh.store.get(table.name, '0'), /is missing/);
-});
-
-test('accepting the listed rows does not accept a head of another history that appears meanwhile', async (t) => {
+test('a server that is held while it runs keeps its jobs from refused rows', async (t) => {
   const { start, remove } = await setUp(t);
   const { fresh, rows } = await start();
   await rows.commit(table.insert('a', {}));
-  await remove(table.name, 'a');
-  const [check, accept] = refusedRowOperations(fresh, rows);
-  const head = { rows: { proof: 'of other states', marks: [] } } as never;
-  const commit = () => rows.commit(treeTable.insert(TREE_ROW, head));
-  const call = { record: {}, time: 0, commit } as never;
-  await accept?.run(await check?.run({}, call, null), call, null);
-  await requireHistory(fresh, rows);
+  fresh.log.isIncomplete = true;
+  await fresh.holdIfIncomplete();
   assert.equal(fresh.mode, 'held');
+  await remove(table.name, 'a');
+  await assert.rejects(fresh.store.get(table.name, 'a'), /is missing/);
 });
 
 test('an entry whose body is erased is noticed', async (t) => {
@@ -305,7 +196,7 @@ test('only a restore reads the entries of nodes from files, so that none can be 
 for (const isApplied of [true, false])
   test(`a commit with a lost answer raises no alarm if it was ${isApplied ? 'applied' : 'dropped'}`, async (t) => {
     const { store, start } = await setUp(t);
-    const { fresh, rows } = await start(
+    const { rows } = await start(
       withCommit(store, async (change) => {
         if (isApplied) await store.commit(change);
         throw new StoreError('unavailable', 'no answer');
@@ -313,9 +204,6 @@ for (const isApplied of [true, false])
     );
     await assert.rejects(rows.commit(table.insert('a', {})));
     assert.equal((await rows.get(table, 'a')) !== undefined, isApplied);
-    await assert.rejects(fresh.log.anchor(undefined));
-    await fresh.log.catchUp();
-    assert.equal(fresh.log.isAnchored, isApplied);
   });
 
 test('the snapshot replaces expired entries, and its loss is then noticed and not saved', async (t) => {

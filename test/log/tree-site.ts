@@ -52,7 +52,7 @@ export async function setUp(t: TestContext, options: NodeOptions = {}) {
         report,
       };
       journal.onWrite ??= leaves.add;
-      return new ServerTree({ ...own, anchorRows: async (kept) => kept, ...more });
+      return new ServerTree({ ...own, ...more });
     },
     async write(count: number, account: string = ACCOUNT, name = 'Test', time = Date.now()) {
       const { journal, encodeEvent } = site.node.parts;

@@ -8,7 +8,6 @@ import {
   RefusedRowError,
 } from '../../platform/audit/fresh-rows/fresh-rows.ts';
 import { keyOf } from '../../platform/audit/fresh-rows/state-map.ts';
-import { treeTable } from '../../platform/audit/tree-rows.ts';
 import { accessKeyTable } from '../../platform/auth/access-keys.ts';
 import { accountTable } from '../../platform/auth/accounts.ts';
 import { nameTable } from '../../platform/auth/directory/directory.ts';
@@ -33,7 +32,6 @@ import {
 import { services } from '../../services/index.ts';
 import { bucketsByAccount, bucketTable } from '../../services/s3/index.ts';
 import { INDEX_JOB } from '../rebuild-indexes.ts';
-import { findHead, findProof, requireHistory } from '../tree/anchor.ts';
 
 const acceptedTable = settingTable.as<{ readonly time: number }>();
 const ACCEPTED_ROW = 'rows-accepted';
@@ -46,7 +44,7 @@ const checked = structure({
   Count: count,
   /** The first 1,000. */
   Rows: listOf(structure({ Table: text, Id: text, Kind: oneOf('old', 'missing', 'revived') })),
-  /** Whether the states of some rows are lost, or of another history, so that not all such rows can be listed. */
+  /** Whether the states of some rows are lost, so that not all such rows can be listed. */
   Incomplete: flag,
   /** Whether the server serves only its operator until it is restarted. */
   Held: flag,
@@ -54,16 +52,16 @@ const checked = structure({
   Digest: text,
 });
 
-async function findRefused(freshRows: FreshRows, rows: Rows) {
-  await requireHistory(freshRows, rows);
+async function findRefused(freshRows: FreshRows) {
+  await freshRows.holdIfIncomplete();
   const refused = await freshRows.compare();
   const { isIncomplete } = freshRows.log;
   const digest = hash('sha256', JSON.stringify([isIncomplete, refused]), 'hex').slice(0, 32);
   return { refused, isIncomplete, digest };
 }
 
-async function requireSame(freshRows: FreshRows, rows: Rows, digest: string) {
-  const found = await findRefused(freshRows, rows);
+async function requireSame(freshRows: FreshRows, digest: string) {
+  const found = await findRefused(freshRows);
   if (found.digest === digest && (found.isIncomplete || found.refused.length > 0)) return found;
   throw new ServiceError(
     'RowsChangedException',
@@ -80,7 +78,7 @@ export const refusedRowOperations = (freshRows: FreshRows, rows: Rows) => [
     approval: 'none',
     audit: [],
     async run() {
-      const { refused, isIncomplete, digest } = await findRefused(freshRows, rows);
+      const { refused, isIncomplete, digest } = await findRefused(freshRows);
       return {
         Count: refused.length,
         Rows: refused
@@ -101,7 +99,7 @@ export const refusedRowOperations = (freshRows: FreshRows, rows: Rows) => [
       action: 'restore',
       // Every tenant gets these sentences, so they name no row.
       async describe({ Digest }) {
-        const { refused, isIncomplete } = await requireSame(freshRows, rows, Digest);
+        const { refused, isIncomplete } = await requireSame(freshRows, Digest);
         const effects = [
           `Accept the rows that contradict the journal: ${refused.length}, which "lockholm rows check" lists under the digest ${Digest}.`,
           ...(isIncomplete
@@ -114,7 +112,7 @@ export const refusedRowOperations = (freshRows: FreshRows, rows: Rows) => [
     },
     audit: ['Digest'],
     async run({ Digest }, call) {
-      const { refused, isIncomplete } = await requireSame(freshRows, rows, Digest);
+      const { refused, isIncomplete } = await requireSame(freshRows, Digest);
       await copyEventTo('all', call, rows);
       // The record of an earlier acceptance cannot be read or replaced while it is refused itself.
       const isRecordRefused = refused.some(
@@ -127,14 +125,7 @@ export const refusedRowOperations = (freshRows: FreshRows, rows: Rows) => [
       await freshRows.accept(refused);
       if (isRecordRefused) await retryConflicts(async () => rows.commit(await record()));
       if (isIncomplete) freshRows.log.isIncomplete = false;
-      const proof = await freshRows.log.anchor(await findProof(rows));
       await retryConflicts(freshRows.log.save);
-      await retryConflicts(async () => {
-        const head = await findHead(rows);
-        // Accepting only the listed rows must not accept another history.
-        if (!isIncomplete || head?.value.rows === undefined) return;
-        await rows.commit(treeTable.update(head, { ...head.value, rows: { ...head.value.rows, proof } }));
-      });
       return { Count: refused.length };
     },
   }),

@@ -16,7 +16,6 @@ import { StoreError } from '../../platform/database/contract.ts';
 import type { RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../platform/database/table.ts';
 import { commitWithEvent, encodeServerEvent } from '../../platform/service/server-event.ts';
-import { requireKnownMarks } from './anchor.ts';
 import { type AccountLeaves, buildDigests, collectLeaves } from './digests.ts';
 import type { LeafRun } from './leaves.ts';
 import type { TreeParts } from './parts.ts';
@@ -49,7 +48,6 @@ export async function beginTree(parts: TreeParts): Promise<void> {
         digested: first,
         chains: {},
         ...sizeAndRoot(edge),
-        ...(stored?.value.rows && { rows: stored.value.rows }),
       };
   const facts = { origin, previous: checkpoint?.note ?? null, isContinued };
   await commit(
@@ -91,7 +89,6 @@ export async function extendTree(parts: TreeParts, current: CurrentTree, end: nu
   const found: AccountLeaves = new Map();
   let next = start;
   for await (const run of parts.leaves.read(start, Math.min(end, start + STEP_ENTRIES))) {
-    requireKnownMarks(record, run);
     edge.append(await skipKnown(tree, run));
     if (hasDigests) collectLeaves(found, run, record.digested);
     next += run.accounts.length;

@@ -1,12 +1,8 @@
 /** Supplies the leaf hashes of the journal to the tree. */
 import { HASH_SIZE } from '../../core/tlog/merkle.ts';
 import { isDigested } from '../../platform/audit/account-digest.ts';
-import type { EncodedEvent, EventFacts, Journal, JournalEntry } from '../../platform/audit/contract.ts';
-import { entryAccount, envelopeIncludes, isOwnEvent, leafText } from '../../platform/audit/entry.ts';
-
-/** This entry is committed with each head that has a new proof of the fresh rows. */
-export const ROWS_ANCHORED = 'RowsAnchored';
-const ANCHORED_FIELD = Buffer.from(`"name":"${ROWS_ANCHORED}"`);
+import type { EncodedEvent, EventFacts, Journal } from '../../platform/audit/contract.ts';
+import { entryAccount, leafText } from '../../platform/audit/entry.ts';
 
 /** Consecutive entries. */
 export interface LeafRun {
@@ -14,8 +10,6 @@ export interface LeafRun {
   readonly hashes: Buffer;
   /** For each entry, the account whose digest covers it, or the empty string. */
   readonly accounts: string[];
-  /** The `RowsAnchored` among them, unless this process has written them to files. */
-  readonly marks: JournalEntry[];
 }
 
 /** Hashing this many leaves holds up the event loop for less than a millisecond. */
@@ -26,7 +20,6 @@ const newRun = (first: number): LeafRun => ({
   first,
   hashes: Buffer.alloc(RUN * HASH_SIZE),
   accounts: [],
-  marks: [],
 });
 
 function digestAccount(event: EncodedEvent & { readonly facts?: EventFacts }): string {
@@ -73,7 +66,7 @@ export class Leaves {
         const [start, end] = [next - run.first, Math.min(to - run.first, run.accounts.length)];
         if (start >= end) return;
         const hashes = run.hashes.subarray(start * HASH_SIZE, end * HASH_SIZE);
-        yield { first: next, hashes, accounts: run.accounts.slice(start, end), marks: run.marks };
+        yield { first: next, hashes, accounts: run.accounts.slice(start, end) };
         next = run.first + end;
       }
       if (next === before) return;
@@ -85,7 +78,6 @@ export class Leaves {
     for await (const entry of this.#journal.read(from)) {
       if (entry.index !== run.first + run.accounts.length || entry.index >= to) break;
       run.hashes.write(leafText(entry.envelope), run.accounts.length * HASH_SIZE, 'latin1');
-      if (envelopeIncludes(entry, ANCHORED_FIELD) && isOwnEvent(entry)) run.marks.push(entry);
       if (run.accounts.push(digestAccount(entry)) < RUN) continue;
       yield run;
       run = newRun(entry.index + 1);

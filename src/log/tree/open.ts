@@ -1,6 +1,5 @@
 /** Connects the tree over the journal with a node's store, engine and retention. */
 
-import type { FreshRows } from '../../platform/audit/fresh-rows/fresh-rows.ts';
 import type { FileJournal } from '../../platform/audit/journal/journal.ts';
 import type { Audit } from '../../platform/audit/open-audit.ts';
 import { treeTable } from '../../platform/audit/tree-rows.ts';
@@ -10,7 +9,6 @@ import { openRows } from '../../platform/database/rows.ts';
 import type { FrontRows, RowAuthenticator } from '../../platform/database/rows-contract.ts';
 import type { EventParts } from '../../platform/service/server-event.ts';
 import type { StartContext } from '../../settings/start-context.ts';
-import { findProof } from './anchor.ts';
 import { bundlesInDatabase, bundlesInFolder } from './bundle-store.ts';
 import { Leaves } from './leaves.ts';
 import type { TreeParts } from './parts.ts';
@@ -26,12 +24,11 @@ interface TreeStart extends StartContext, Pick<TreeParts, 'engine'> {
   readonly events: EventParts & Pick<TreeParts, 'journal'>;
   readonly fileJournal: FileJournal | undefined;
   readonly retention: { treeNeeds(): number };
-  readonly freshRows: FreshRows;
 }
 
 /** The caller starts `lead`. Until then, checkpoints are signed only on demand. */
 export async function openServerTree(front: TreeStart): Promise<ServerTree> {
-  const { settings, live, log, closing, store, audit, events, fileJournal, retention, freshRows } = front;
+  const { settings, live, log, closing, store, audit, events, fileJournal, retention } = front;
   const { rows, engine, authenticator, postgres } = front;
   const leaves = new Leaves(events.journal);
   if (fileJournal !== undefined) fileJournal.onWrite = leaves.add;
@@ -46,7 +43,6 @@ export async function openServerTree(front: TreeStart): Promise<ServerTree> {
     engine,
     data: settings.data,
     witnesses: () => live.current.witnesses,
-    anchorRows: (kept) => freshRows.anchor(kept, () => findProof(rows)),
     checkViews: audit.checkViews,
     report: (error) => log.warn('the tree of the log needs attention', { error }),
   });

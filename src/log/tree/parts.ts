@@ -18,8 +18,6 @@ export interface TreeParts extends EventParts {
   readonly data: string;
   /** Returns the witnesses of the settings. */
   readonly witnesses: () => readonly Witness[];
-  /** Returns the proof of the current states of rows, given the one in the head. See `FreshRows.anchor`. */
-  readonly anchorRows: (kept: string | undefined) => Promise<string | undefined>;
   /** Compares the entries behind the views with the tree. Only a journal in files needs that. */
   readonly checkViews?: CheckViews | undefined;
   readonly report: (error: Error) => void;

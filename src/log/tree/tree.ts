@@ -18,7 +18,6 @@ import { StoreError } from '../../platform/database/contract.ts';
 import type { LeaderWork } from '../../platform/database/leader.ts';
 import { getRules, type Rules } from '../../platform/service/custodians/rules.ts';
 import { encodeServerEvent } from '../../platform/service/server-event.ts';
-import { storeProof } from './anchor.ts';
 import { publishedOf, signCheckpoint } from './checkpoint.ts';
 import { beginTree, extendTree, STEP_ENTRIES } from './extend.ts';
 import type { TreeParts } from './parts.ts';
@@ -204,13 +203,8 @@ export class ServerTree implements LogTree {
       while ((await this.#step(end, withDigests)) < end);
     };
     return this.#run(async () => {
-      const [kept, proof] = await retryConflicts(async () => {
-        const found = (await this.#current()).stored.value.rows?.proof;
-        return [found, await this.#parts.anchorRows(found)] as const;
-      });
-      if (hasDigests || proof !== kept) await addAll(hasDigests);
-      if (proof !== undefined && proof !== kept) await retryConflicts(() => this.#replaceProof(kept, proof));
-      // The checkpoint includes the digests and the mark that were just written.
+      if (hasDigests) await addAll(true);
+      // The checkpoint includes the digests that were just written.
       await addAll(false);
       const all = [...more, ...((await getRules(rows))?.rules.witnesses ?? []), ...witnesses()];
       const distinct = all.filter(({ key }, i) => all.findIndex((other) => other.key === key) === i);
@@ -221,12 +215,6 @@ export class ServerTree implements LogTree {
       this.#signedAt = performance.now();
       return signed;
     });
-  }
-
-  /** If another node has replaced the proof meanwhile, its own may be the later one, and stays. */
-  async #replaceProof(kept: string | undefined, proof: string): Promise<void> {
-    const { stored } = await this.#current();
-    if (stored.value.rows?.proof === kept) await storeProof(this.#parts, stored, proof);
   }
 
   #run<T>(work: () => Promise<T>): Promise<T> {

@@ -29,8 +29,6 @@ export interface TreeRecord {
   readonly earlier: readonly string[];
   /** It may be for a smaller size. */
   readonly checkpoint?: SignedCheckpoint;
-  /** The proof of an anchor of the fresh rows, and the ids of the last `RowsAnchored` entries. */
-  readonly rows?: { readonly proof: string; readonly marks: readonly string[] };
   /** Set if the next log must not continue this tree. */
   readonly isAbandoned?: true;
 }

@@ -5,9 +5,7 @@ import { endRestore, finishRestore } from '../../backup/restore/finish.ts';
 import { isRestoredCopy, Suspension } from '../../backup/restore/suspension.ts';
 import { bindBackup } from '../../backup/start.ts';
 import type { HsmHosts } from '../../hsm-host/hosts.ts';
-import { identityRow } from '../../log/identity.ts';
 import { hasRefusedRows } from '../../log/operations/refused-rows.ts';
-import { findProof } from '../../log/tree/anchor.ts';
 import { openServerTree } from '../../log/tree/open.ts';
 import { withDefinitions } from '../../operator/subsystems.ts';
 import { restoreAuthority } from '../../operator/tls/stored-authority.ts';
@@ -113,8 +111,6 @@ async function startHost(base: Base, activation: Activation): Promise<ServiceHos
     if (joined === undefined) await restoreAuthority(settings.data, rows, authenticator);
     const domainKeys = base.domain.inForce.keys.map(({ id }) => id);
     await finishRestore(restore, { ...events, rows, clusters, volumeHost: base.volumeHost, domainKeys });
-    // This voids the entries that the restore left behind, and ties those from here on to the new log.
-    await base.freshRows.log.anchor(await findProof(rows), [identityRow]);
   }
   await base.suspension.load();
   for (const service of services) await host.use(service);

@@ -63,7 +63,7 @@ export async function unseal(
   }
   const declarations = closing.adopt(await audit.openDeclarations(rows), (open) => open.close());
   await domain.start(rows, restore !== undefined);
-  await checkRowsAtStart(freshRows, rows, [backupTable], restore !== undefined);
+  await checkRowsAtStart(freshRows, [backupTable], restore !== undefined);
   const ownRoots =
     settings.attestationRoots === null ? undefined : await readFile(settings.attestationRoots, 'utf8');
   const sharedSettings = postgres && (await SharedSettings.open(live, rows, ownRoots, log));

@@ -15,10 +15,6 @@ export interface RowsChanged {
   /** Orders the changes of a journal in files, whose outbox may append an entry late or twice. */
   readonly sequence?: number;
   readonly rows: readonly RowEntry[];
-  /** The id of the last anchor before this change. It is absent before the first anchor. */
-  readonly after?: string | undefined;
-  /** Set if this change is an anchor: its random id, the proof in the tree's head, and in files the digest of the states. */
-  readonly anchor?: readonly [id: string, kept: string, digest: string];
 }
 
 /** An event omits `additionalEventData` above 28 KiB. One row takes at most 14 KiB. */
@@ -28,7 +24,7 @@ const MAX_BYTES = 24 * 1024;
 const MAX_MAC_BYTES = 64;
 
 /** No table has a slash in its name, so no row has the same input. */
-const macFacts = ({ sequence, rows, after, anchor }: RowsChanged): MacFacts => ({
+const macFacts = ({ sequence, rows, after, anchor }: ClaimedChange): MacFacts => ({
   table: 'log/rows',
   id: 'change',
   version: 1,
@@ -42,7 +38,7 @@ const macFacts = ({ sequence, rows, after, anchor }: RowsChanged): MacFacts => (
 /** Returns the `additionalEventData` of as many events as the rows need. */
 export async function splitChange(
   authenticator: RowAuthenticator,
-  { sequence, rows, after, anchor }: RowsChanged,
+  { sequence, rows }: RowsChanged,
 ): Promise<readonly JsonObject[]> {
   const parts: RowEntry[][] = [[]];
   let room = MAX_BYTES;
@@ -55,12 +51,11 @@ export async function splitChange(
     parts.at(-1)?.push(row);
     room -= size;
   }
-  const common = { ...(sequence && { sequence }), ...(after && { after }) };
-  const changes = parts.map((part) => ({ rows: part, ...common, ...(anchor && { anchor }) }));
+  const common = sequence ? { sequence } : {};
+  const changes = parts.map((part) => ({ rows: part, ...common }));
   const macs = await authenticator.authenticate(changes.map(macFacts));
   return parts.map((part, i) => ({
     ...common,
-    ...(anchor && { anchor: [...anchor] }),
     rows: part.map((row) => [...row]),
     mac: Buffer.from(assertDefined(macs[i], 'MAC')).toString('base64url'),
   }));
@@ -69,7 +64,8 @@ export async function splitChange(
 export const isRowsChanged = (entry: JournalEntry): boolean =>
   envelopeIncludes(entry, NAME_FIELD) && isOwnEvent(entry);
 
-export type ClaimedChange = RowsChanged & { readonly mac?: unknown };
+/** Entries of commit 3af76ff0 also have `after` and `anchor`, which matter only for their MACs. */
+export type ClaimedChange = RowsChanged & Partial<Readonly<Record<'mac' | 'after' | 'anchor', unknown>>>;
 
 /** Returns what a `RowsChanged` claims. An erased body claims nothing, and has no MAC. */
 export const claimIn = (entry: JournalEntry): ClaimedChange =>

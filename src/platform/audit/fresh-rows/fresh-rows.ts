@@ -9,7 +9,6 @@ import {
   type ScanOptions,
   type Store,
   type StoreChange,
-  StoreError,
   type TableName,
 } from '../../database/contract.ts';
 import { decodeRow } from '../../database/row-content.ts';
@@ -39,9 +38,6 @@ interface Read {
   rows(): Promise<readonly Row[]>;
   covered(rows: readonly Row[]): Iterable<string>;
 }
-
-/** Reads the proof in the tree's head from the store. */
-type ReadProof = () => Promise<string | undefined>;
 
 const PAGE = 500;
 /** How many rows an alarm names. */
@@ -121,32 +117,16 @@ export class FreshRows {
     this.#report((await this.#check(this.#ofRows(refs))).differing);
   }
 
-  /**
-   * Holds the server unless its states are complete, and descend from those that the tree's head has a proof of.
-   * Rejects with StoreError `conflict` if `proof` is no longer the one in the head.
-   */
-  async requireHistory(proof: string | undefined, readAgain: ReadProof): Promise<void> {
+  /** Holds the server unless its states are complete. */
+  async holdIfIncomplete(): Promise<void> {
     await this.log.catchUp();
-    if (proof !== undefined && !this.log.proofs.includes(proof)) {
-      // This node may have been frozen for so many anchors that it has forgotten the proof.
-      if ((await readAgain()) !== proof) throw new StoreError('conflict', "the tree's head has changed");
-      this.log.isIncomplete = true;
-    }
     if (!this.log.isIncomplete) return;
     const wasHeld = this.mode === 'held';
     this.#wasServing ||= this.mode === 'serving';
     this.mode = 'held';
     if (wasHeld) return;
-    const reason =
-      'an entry about them is forged or gone, or their snapshot is missing, old or of another history';
+    const reason = 'an entry about them is forged or gone, or their snapshot is missing or old';
     this.#alarm({ count: 0, rows: [], reason });
-  }
-
-  /** Returns the proof that replaces `kept` in the tree's head. A held server vouches for no states. */
-  async anchor(kept: string | undefined, readAgain: ReadProof): Promise<string | undefined> {
-    if (this.mode !== 'held') await this.requireHistory(kept, readAgain);
-    if (this.mode === 'held') return kept;
-    return this.log.isAnchored ? this.log.proofs.at(-1) : this.log.anchor(kept);
   }
 
   /** Makes the rows of these tables current as they are, without an alarm. */

@@ -1,17 +1,14 @@
 /**
  * Commits each change of a deciding row with an entry in the journal, and knows the states that those entries give.
  * A single server applies its own commits, and reads the journal only at its start. Nodes follow their shared journal.
- * Each entry names the last anchor before it, so that it is void in any other history: docs/formats/fresh-rows.md.
  */
-import { hash, randomUUID } from 'node:crypto';
 import type { Clock } from '../../../core/clock.ts';
-import { assertDefined } from '../../../core/ids.ts';
 import type { JsonObject } from '../../../core/json.ts';
 import type { Log } from '../../../core/log.ts';
 import type { MaybePromise } from '../../../core/maybe-promise.ts';
 import { coalesceRuns } from '../../database/coalesce-runs.ts';
-import { ignoreConflict, isConflict, retryConflicts } from '../../database/conflict.ts';
-import type { CommitResult, Row, RowRef, Store, StoreChange, TableName } from '../../database/contract.ts';
+import { ignoreConflict, isConflict } from '../../database/conflict.ts';
+import type { CommitResult, Store, StoreChange, TableName } from '../../database/contract.ts';
 import { outboxRow } from '../../database/outbox-row.ts';
 import type { RowAuthenticator, TableChanges } from '../../database/rows-contract.ts';
 import type { EncodedEvent, EventFacts, ServerJournal } from '../contract.ts';
@@ -26,8 +23,8 @@ import {
   type RowsChanged,
   splitChange,
 } from './entries.ts';
-import { Snapshots, snapshotTable } from './snapshot.ts';
-import { ABSENT, DISPUTED, keyOf, StateMap, stateOf } from './state-map.ts';
+import { Snapshots } from './snapshot.ts';
+import { ABSENT, keyOf, StateMap, stateOf } from './state-map.ts';
 
 export interface RowLogParts {
   readonly store: Store;
@@ -48,18 +45,6 @@ const SAVE_AFTER = { entries: 50_000, changes: 10_000 };
 
 const VERIFIED_AT_ONCE = 200;
 
-const RECENT_PROOFS = 16;
-
-/** Each anchor replaces this row. The commits of nodes expect its version, so that none names an outdated anchor. */
-const FENCE = { table: snapshotTable.name, id: 'anchor' } as const;
-
-interface RowFence {
-  readonly version: number;
-  readonly after: string | undefined;
-}
-
-const anchorIn = (fence: Row | undefined) => fence && Buffer.from(fence.content).toString('latin1', 0, 36);
-
 const entryKey = ([table, id]: RowEntry): string => keyOf({ table, id });
 
 const asFeedEntry = ([table, id, state]: RowEntry) => ({
@@ -71,12 +56,10 @@ const asFeedEntry = ([table, id, state]: RowEntry) => ({
 
 export class RowLog {
   states = new StateMap();
-  /** Whether an entry after the snapshot is forged, erased or expired, or the tree is of another history. */
+  /** Whether an entry after the snapshot is forged, erased or expired. */
   isIncomplete = false;
   /** Retention MUST keep the entries from this index on. */
   savedIndex = 0;
-  /** For the last anchors and the one in the tree's head, a hash of its id and of the states at that point. */
-  proofs: readonly string[] = [];
   readonly reads = new Set<EarlierStates>();
   /** Called with the changes that were read from the journal, once `states` has them. */
   onChange: ((changes: TableChanges) => void) | undefined;
@@ -86,10 +69,6 @@ export class RowLog {
   #index = 0;
   #sequence = 0;
   #unsaved = 0;
-  #anchor: string | undefined;
-  /** Whether an entry has followed that anchor. The digest would not show a row that was added and removed again. */
-  #hasChanged = false;
-  #fence: RowFence | undefined;
   /** A single server's commits wait for this. */
   #pause: Promise<void> | undefined;
   /** The tables that the change feed has named since the journal was read. Each mention has an object of its own. */
@@ -110,11 +89,10 @@ export class RowLog {
   async load(isRestored = false): Promise<void> {
     const { journal } = this.#parts;
     const snapshot = await this.#snapshots.load();
-    const { index = 0, sequence = 0, pages = [], digest, anchor, proofs = [] } = snapshot ?? {};
+    const { index = 0, sequence = 0, pages = [] } = snapshot ?? {};
     await journal.catchUp();
-    [this.states, this.#anchor, this.proofs] = [new StateMap(pages, digest), anchor, proofs];
+    this.states = new StateMap(pages);
     this.onChange?.('unknown');
-    this.#hasChanged = snapshot?.hasChanged === true;
     this.isIncomplete = index < journal.first;
     [this.savedIndex, this.#index, this.#sequence] = [index, Math.min(index, journal.size), sequence];
     await this.#readJournal(isRestored);
@@ -140,7 +118,7 @@ export class RowLog {
 
   /** Commits a change together with the entry that gives `rows` their new states. */
   async commit(change: StoreChange, rows: readonly RowEntry[]): Promise<CommitResult> {
-    if (this.#parts.journal.isShared) return this.#commitShared(change, rows);
+    if (this.#parts.journal.isShared) return this.#commitWith(change, await this.#encode({ rows }));
     const keys = rows.map(entryKey);
     // Commits of one row take turns, so that their sequence numbers are in the order of the commits.
     while (this.#pause || this.#unknown.size > 0 || keys.some((key) => this.#committing.has(key)))
@@ -148,42 +126,11 @@ export class RowLog {
     const turn = Promise.withResolvers<void>();
     for (const key of keys) this.#committing.set(key, turn.promise);
     try {
-      return await this.#commitSingle(change, { rows, after: this.#anchor });
+      return await this.#commitSingle(change, { rows });
     } finally {
       for (const key of keys) this.#committing.delete(key);
       turn.resolve();
     }
-  }
-
-  /** Whether no state has changed since the last anchor. */
-  get isAnchored(): boolean {
-    return !this.#hasChanged && this.proofs.at(-1) === this.#proof();
-  }
-
-  /**
-   * Commits an anchor, and returns the latest proof. `kept` is the proof in the tree's head. A history that takes over
-   * this anchor also gets the current states of `bound`.
-   */
-  async anchor(kept: string | undefined, bound: readonly RowRef[] = []): Promise<string> {
-    const { journal } = this.#parts;
-    const commit = async () => {
-      const { version, after } = await this.#readFence();
-      const id = randomUUID();
-      const change = {
-        put: [{ ...FENCE, version: version + 1, content: Buffer.from(id), mac: Buffer.alloc(0) }],
-      };
-      const rows = bound.map((row): RowEntry => [row.table, row.id, this.states.get(keyOf(row))]);
-      const entry: RowsChanged = {
-        rows,
-        after,
-        anchor: [id, kept ?? '', journal.isShared ? '' : this.states.digest],
-      };
-      if (journal.isShared) await this.#commitWith(change, await this.#encode(entry));
-      else await this.#commitSingle(change, entry);
-    };
-    await (journal.isShared ? retryConflicts(commit).then(this.#readFence) : this.#paused(commit));
-    await this.flush();
-    return assertDefined(this.proofs.at(-1), 'proof of the anchor');
   }
 
   get hasUnsavedChanges(): boolean {
@@ -219,10 +166,8 @@ export class RowLog {
     // The pages are copied at once, so commits need not wait until they are stored.
     const begin = () => {
       const index = journal.isShared ? this.#index : journal.size;
-      const { digest, pages } = this.states;
-      const anchors = { anchor: this.#anchor, proofs: this.proofs, hasChanged: this.#hasChanged };
-      const position = { index, sequence: this.#sequence, digest, ...anchors };
-      return { index, changes: this.#unsaved, stored: this.#snapshots.save(position, pages) };
+      const stored = this.#snapshots.save({ index, sequence: this.#sequence }, this.states.pages);
+      return { index, changes: this.#unsaved, stored };
     };
     const { index, changes, stored } = journal.isShared ? begin() : await this.#paused(begin);
     await stored;
@@ -254,32 +199,6 @@ export class RowLog {
     this.#append(events);
     return result;
   }
-
-  async #commitShared(change: StoreChange, rows: readonly RowEntry[]): Promise<CommitResult> {
-    const { version, after } = this.#fence ?? (await this.#readFence());
-    const expect = [...(change.expect ?? []), { ...FENCE, version }];
-    try {
-      return await this.#commitWith({ ...change, expect }, await this.#encode({ rows, after }));
-    } catch (error) {
-      if (
-        !isConflict(error) ||
-        (await this.#parts.store.get(FENCE.table, FENCE.id))?.version === (version || undefined)
-      )
-        throw error;
-      await this.#readFence();
-      return this.#commitShared(change, rows);
-    }
-  }
-
-  /** The row is read first, so the anchor is never older than its version. */
-  readonly #readFence = async (): Promise<RowFence> => {
-    const row = await this.#parts.store.get(FENCE.table, FENCE.id);
-    await this.catchUp();
-    // Other nodes may still know an anchor whose entry is gone.
-    if (this.isIncomplete && row && this.#parts.journal.isShared) this.#anchor = anchorIn(row);
-    this.#fence = { version: row?.version ?? 0, after: this.#anchor };
-    return this.#fence;
-  };
 
   readonly #follow = coalesceRuns(async () => {
     const { journal } = this.#parts;
@@ -320,41 +239,22 @@ export class RowLog {
     if (changes.length > 0) this.onChange?.(changes.flatMap(({ rows }) => rows.map(asFeedEntry)));
   }
 
-  #apply({ rows, after, anchor }: RowsChanged): void {
-    if (this.isIncomplete) this.#anchor = after;
-    if (anchor !== undefined && anchor[0] === this.#anchor) return;
-    // Ignoring a foreign entry would be unsafe: an attacker could make a revocation look like one.
-    const isOurs = after === this.#anchor;
+  #apply({ rows }: RowsChanged): void {
     for (const row of rows) {
       const key = entryKey(row);
       for (const earlier of this.reads) earlier.getOrInsert(key, []).push(this.states.get(key));
-      this.states.set(key, isOurs ? row[2] : DISPUTED);
+      this.states.set(key, row[2]);
     }
-    this.#unsaved += rows.length || 1;
-    this.#hasChanged = anchor === undefined || !isOurs;
-    if (anchor === undefined || !isOurs) return;
-    const [id, kept, digest] = anchor;
-    if (digest !== '' && digest !== this.states.digest) this.isIncomplete = true;
-    this.#anchor = id;
-    this.proofs = [...this.proofs, this.#proof()].filter(
-      (proof, i, all) => proof === kept || i >= all.length - RECENT_PROOFS,
-    );
-  }
-
-  #proof(): string {
-    return hash('sha256', `${this.#anchor} ${this.states.digest}`, 'base64url');
+    this.#unsaved += rows.length;
   }
 
   /** A commit is atomic, and no later one has run, so its rows show whether it happened. */
   readonly #resolveUnknown = coalesceRuns(async () => {
     const { store } = this.#parts;
     for (const entry of this.#unknown) {
-      const { rows, anchor } = entry;
+      const { rows } = entry;
       const found = await Promise.all(rows.map(([table, id]) => store.get(table, id)));
-      const isDone = anchor
-        ? anchorIn(await store.get(FENCE.table, FENCE.id)) === anchor[0]
-        : rows.every(([, , state], i) => stateOf(found[i]) === state);
-      if (isDone) this.#apply(entry);
+      if (rows.every(([, , state], i) => stateOf(found[i]) === state)) this.#apply(entry);
       this.#unknown.delete(entry);
     }
   });

@@ -12,14 +12,11 @@ export interface Position {
   /** The snapshot reflects the entries before this index, and the changes up to this sequence number. */
   readonly index: number;
   readonly sequence: number;
-  readonly digest: string;
-  /** It is absent before the first anchor. */
-  readonly anchor?: string | undefined;
-  readonly proofs: readonly string[];
-  readonly hasChanged: boolean;
 }
 interface Root extends Position {
   readonly pages: readonly string[];
+  /** It is not used, but a root without it is of an earlier form (src/convert/). */
+  readonly digest: string;
 }
 
 /** It is written without `Rows`. Only the root has a MAC; it names each page by its hash. */
@@ -100,7 +97,7 @@ export class Snapshots {
       await this.#store.commit({ expect: [unchanged], put });
     }
     const used = new Set(pages.map(({ id }) => id));
-    const content = encodeContent({ ...position, pages: [...used] } satisfies Root);
+    const content = encodeContent({ ...position, pages: [...used], digest: '' } satisfies Root);
     const root = { ...unchanged, version: version + 1, content };
     const mac = assertDefined((await this.#authenticator.authenticate([root]))[0], 'MAC');
     const unused = [...stored].filter(([id]) => !used.has(id));

@@ -1,13 +1,10 @@
 /** The current state of every deciding row, in memory: docs/formats/fresh-rows.md. */
-import { createHash, hash } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { assertDefined } from '../../../core/ids.ts';
 import type { Row, RowRef } from '../../database/contract.ts';
 
 /** The state of a row that does not exist. */
 export const ABSENT = '';
-
-/** The state that an entry from another history gives its rows. No row has it. */
-export const DISPUTED = '?';
 
 /** Leaves out the MAC, so that a rotation of the seal changes no state. */
 export const stateOf = (row: Pick<Row, 'version' | 'content'> | undefined): string =>
@@ -34,30 +31,12 @@ export interface Page {
 /** Twice the number of rows in a full page. */
 const MAX_ITEMS = 2000;
 
-/** With a shorter sum, one could find many entries whose changes cancel out (Wagner, 2002), and drop them all. */
-const SUM_BYTES = 256;
-
-const termOf = (key: string, state: string): bigint =>
-  state === ABSENT ? 0n : BigInt(`0x${hash('shake256', `${state} ${key}`, { outputLength: SUM_BYTES })}`);
-
 /** A sorted map. It has pages, so that an insert is cheap and a snapshot rewrites only what has changed. */
 export class StateMap {
   readonly pages: Page[];
-  #sum = 0n;
 
-  /** `digest` is computed if it is not given. */
-  constructor(pages: Page[] = [], digest?: string) {
+  constructor(pages: Page[] = []) {
     this.pages = pages;
-    if (digest !== undefined) this.#sum = BigInt(`0x${digest}`);
-    else
-      for (const { items } of pages)
-        for (let at = 0; at < items.length; at += 2)
-          this.#sum += termOf(itemAt(items, at), itemAt(items, at + 1));
-  }
-
-  /** A hash of all states that does not depend on the order of the changes (AdHash, Bellare and Micciancio, 1997). */
-  get digest(): string {
-    return BigInt.asUintN(8 * SUM_BYTES, this.#sum).toString(16);
   }
 
   get(key: string): string {
@@ -68,7 +47,6 @@ export class StateMap {
   set(key: string, state: string): void {
     const { number, items, at } = this.#find(key);
     const found = items[at] === key ? 2 : 0;
-    this.#sum += termOf(key, state) - (found ? termOf(key, itemAt(items, at + 1)) : 0n);
     if (state === ABSENT) items.splice(at, found);
     else items.splice(at, found, key, state);
     const parts = items.length > MAX_ITEMS ? [items, items.splice(MAX_ITEMS / 2)] : [items];
