@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import { registerAsk } from './custody/ask.ts';
 import { registerDeclare } from './custody/declare.ts';
 import { registerExplain } from './custody/explain.ts';
+import { registerLaw } from './custody/law.ts';
 import { registerReceipt } from './custody/receipt-add.ts';
 import { registerReport } from './custody/report.ts';
 import { registerVerify } from './custody/verify.ts';
@@ -14,6 +15,7 @@ export function registerCustody(program: Command): void {
   registerReport(custody);
   registerVerify(custody);
   registerDeclare(custody);
+  registerLaw(custody);
   registerExplain(custody);
   registerReceipt(custody);
 }

@@ -3,7 +3,7 @@
  * the rules get complete input and the reader can see what was assumed.
  */
 import { assumed, withBasis } from './basis.ts';
-import { CLEAR, type Fact, type Facts, type FactWithoutBasis, factsOfKind, OPERATOR } from './facts.ts';
+import { CLEAR, type Fact, type Facts, type FactWithoutBasis, factsOfKind, OPERATOR, TENANT } from './facts.ts';
 
 /** The default host of processes and places. */
 const OPERATORS_HOST = "operator's host";
@@ -32,7 +32,8 @@ function roots(facts: readonly Fact[]): readonly Fact[] {
   const rooted = new Set(factsOfKind(facts, 'root').map(({ host }) => host));
   const used = [...factsOfKind(facts, 'proc'), ...factsOfKind(facts, 'place')].map(({ host }) => host);
   const bare = [...new Set(used)].filter((host) => host !== undefined && !rooted.has(host));
-  const known = factsOfKind(facts, 'party').find(({ kind, owner }) => kind === 'root' && owner === OPERATOR);
+  const operator = factsOfKind(facts, 'selfhosted').length > 0 ? TENANT : OPERATOR;
+  const known = factsOfKind(facts, 'party').find(({ kind, owner }) => kind === 'root' && owner === operator);
   const party = known?.party ?? OPERATORS_ROOT;
   return [
     ...facts,

@@ -17,6 +17,8 @@ type Field =
 export const vocabulary = {
   party: { party: 'text', kind: 'text', owner: 'text' },
   law: { party: 'text', law: 'text' },
+  /** The owners of this account run the server themselves. */
+  selfhosted: { account: 'text' },
   root: { party: 'text', host: 'text' },
   provider: { party: 'text', host: 'text' },
   sealedmem: { host: 'text' },
@@ -26,8 +28,8 @@ export const vocabulary = {
   net: { party: 'text', process: 'text' },
   /** Every party can connect to the process. */
   reachable: { process: 'text' },
-  /** It cannot be shown that the party is unable to read. `because` continues a sentence that begins with its name. */
-  unproven: { party: 'text', because: 'text' },
+  /** It cannot be shown that the party is unable to read: see `Doubt` in doubts.ts. */
+  unproven: { party: 'text', because: 'text', settle: 'text' },
   /** The party has received content of the subject under a legal order. */
   disclosed: { party: 'text', order: 'text' },
   keeper: { party: 'text', secret: 'text' },

@@ -20,6 +20,7 @@ export interface DeclaredFact {
 const declarable = {
   party: ['party', 'kind', 'owner'],
   law: ['party', 'law'],
+  selfhosted: ['account'],
   root: ['party', 'host'],
   provider: ['party', 'host'],
   sealedmem: ['host'],

@@ -35,7 +35,7 @@ function terminal(answers: readonly string[]) {
 
 test('asks for the hosting provider, the administrators, the location of the seal and the jurisdiction', async () => {
   const config = join(folder.path, 'asked.yaml');
-  await declare({ ...none, config }, {}, terminal(['Acme', 'Bob, Cem', 'here', 'US', 'EU, CH', '']));
+  await declare({ ...none, config }, {}, terminal(['000000000000', 'Acme', 'Bob, Cem', 'here', 'USA', 'EU, Switzerland', '']));
   const facts = factsIn(config);
   for (const wanted of [
     ['party', 'Acme', 'host-provider', 'Acme'],
@@ -43,15 +43,15 @@ test('asks for the hosting provider, the administrators, the location of the sea
     ['root', 'Bob', 'box'],
     ['root', 'Cem', 'box'],
     ['law', 'Acme', 'US'],
-    ['law', 'Bob', 'EU'],
-    ['law', 'Bob', 'CH'],
-    ['law', 'staff', 'EU'],
+    ['law', 'operator', 'EU'],
+    ['law', 'operator', 'CH'],
+    ['selfhosted', '000000000000'],
   ])
     assert.ok(
       facts.some((fact) => fact.join() === wanted.join()),
       `${wanted}: ${JSON.stringify(facts)}`,
     );
-  assert.ok(!facts.some(([fact, party]) => fact === 'law' && party === 'tenant'), 'Enter declares nothing');
+  assert.ok(!facts.some(([fact, party]) => fact === 'law' && party === 'owner'), 'Enter declares nothing');
   // Asked again, Enter keeps everything.
   await declare({ ...none, config }, {}, terminal([]));
   assert.deepEqual(factsIn(config), facts);
@@ -84,6 +84,28 @@ test('replaces the earlier answer to the same question, and nothing else', async
     facts.filter(([fact, party]) => fact === 'law' && party === 'staff'),
     [['law', 'staff', 'CH']],
   );
+});
+
+test('a new law for the operator replaces the one that an earlier version wrote for each of its people', async () => {
+  const config = join(folder.path, 'earlier.yaml');
+  const by = { 'declared-by': 'Eve', 'declared-at': '2026-11-24' };
+  const people = ['staff', 'service-account', 'keeper', 'root'];
+  await writeFile(config, JSON.stringify({ facts: people.map((party) => ({ fact: 'law', party, law: 'DE', ...by })) }));
+  await declare({ ...none, config, law: ['operator=us'] }, {});
+  assert.deepEqual(factsIn(config), [['law', 'operator', 'US']]);
+});
+
+test('a misspelled party, law or account is refused with a suggestion, and nothing is written', async () => {
+  const config = join(folder.path, 'misspelled.yaml');
+  for (const [options, message] of [
+    [{ law: ['operater=DE'] }, /did you mean "operator"/],
+    [{ law: ['operator=Germny'] }, /did you mean "Germany"/],
+    [{ law: ['operator=UN'] }, /not a country/],
+    [{ provider: 'Acme', law: ['Acne=US'] }, /did you mean "Acme"/],
+    [{ selfHosted: 'shop' }, /no account "shop"/],
+  ] as const)
+    await assert.rejects(declare({ ...none, config, ...options }, {}), { exitCode: 2, message });
+  await assert.rejects(readFile(config), { code: 'ENOENT' });
 });
 
 test('without a terminal it names an alternative and changes nothing', async () => {

@@ -1,26 +1,30 @@
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
+import { type Law, parseLaw, unknownLaw } from '../../core/laws.ts';
 import { processUser } from '../../core/process-user.ts';
+import { OWNER } from '../../custody/collect/names.ts';
+import { OPERATOR } from '../../custody/facts.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { ask, type Terminal, terminal } from '../hsm/prompt.ts';
 import { print, printJson, quoteForShell } from '../output.ts';
 import { DeclarationsFile, type DeclaredItem, type Replacement } from './declarations-file.ts';
 import {
-  groups,
   IN_MACHINE,
   lawReplacement,
   lawsOf,
-  membersOf,
   NOBODY,
   providerReplacement,
   rootReplacement,
   sealKeeperReplacement,
+  selfHostedReplacement,
 } from './declared-answers.ts';
+import { DeclaredNames } from './declared-names.ts';
 
 interface Options {
   readonly config?: string;
   readonly host: string;
+  readonly selfHosted?: string;
   readonly provider?: string;
   readonly root?: string;
   readonly seal?: string;
@@ -35,14 +39,15 @@ export function registerDeclare(custody: Command): void {
   custody
     .command('declare')
     .description(
-      'declare who provides the machine, who administers it, where the seal is, and each party’s jurisdiction',
+      'declare who runs the server, on whose machine, and under which laws',
     )
+    .option('--self-hosted <accounts>', `the accounts whose owners run this server themselves, separated by commas; or ${NOBODY}`)
     .option('--provider <name>', `who rents the machine out; ${NOBODY} if it is your own`)
     .option('--root <names>', 'who administers the machine, separated by commas')
     .option('--seal <name>', `who took the seal out of the machine; ${IN_MACHINE} if it stays there`)
     .option(
       '--law <name=law>',
-      'a party’s jurisdiction, such as "Acme=US"; operator, owner and accounts are valid names; may be repeated',
+      'a party’s law, such as "Acme=US"; also for operator, owner, an account or a custodian; may be repeated',
       (value: string, before: readonly string[]) => [...before, value],
       [],
     )
@@ -67,20 +72,25 @@ export async function declare(
     throw new Failure('LOCKHOLM_FACTS is set, and overrides the settings file: unset it first.', EXIT_USAGE);
   const path = resolve(options.config ?? env.LOCKHOLM_CONFIG ?? DEFAULT_FILE);
   const file = await DeclarationsFile.open(path);
-  const isAnswered = [options.provider, options.root, options.seal, ...options.law].some(
+  const isAnswered = [options.selfHosted, options.provider, options.root, options.seal, ...options.law].some(
     (one) => one !== undefined,
   );
   const today = new Date().toISOString().slice(0, 10);
   const save = (answer: Replacement) => file.replace(answer, { by: options.by, at: today });
   const { host } = options;
   const answers = isAnswered ? options : await promptForAnswers(file, host, on);
+  const known = await DeclaredNames.open(file.isNew ? undefined : path, env);
+  const accounts = names(answers.selfHosted);
+  if (accounts.length > 0)
+    save(selfHostedReplacement(accounts.flatMap((name) => (name === NOBODY ? [] : known.accountId(name)))));
   const roots = names(answers.root);
   if (roots.length > 0) save(rootReplacement(roots, host));
   const provider = answers.provider?.trim();
   if (provider) save(providerReplacement(provider, host, administrators(file.facts, host)));
   const keeper = answers.seal?.trim();
   if (keeper) save(sealKeeperReplacement(keeper, today));
-  for (const [name, laws] of answers.law.map(lawOf)) save(lawReplacement(name, laws, file.facts, host));
+  for (const [name, laws] of answers.law.map(lawOf)) 
+    save(lawReplacement(known.party(name, file.facts), laws, file.facts));
   await file.write();
   if (options.json) printJson(file.facts);
   else
@@ -90,7 +100,7 @@ export async function declare(
     );
 }
 
-type Answers = Pick<Options, 'provider' | 'root' | 'seal' | 'law'>;
+type Answers = Pick<Options, 'selfHosted' | 'provider' | 'root' | 'seal' | 'law'>;
 
 /** Prompts for each answer. An empty answer keeps the current declaration. */
 async function promptForAnswers(file: DeclarationsFile, host: string, on: Terminal): Promise<Answers> {
@@ -104,6 +114,10 @@ async function promptForAnswers(file: DeclarationsFile, host: string, on: Termin
   const parties = (fact: string, wanted: DeclaredItem) =>
     declared(fact, wanted).flatMap(({ party }) => party ?? []);
   on.output.write('Press Enter to keep the current answer.\n');
+  const selfHosted = await question(
+    `Whose own server is this? Accounts, separated by commas, or ${NOBODY} if you run it for others`,
+    declared('selfhosted', {}).flatMap(({ account }) => account ?? []),
+  );
   const provider = await question(
     `Who rents out this machine, ${host}? A name, or ${NOBODY} if it is your own`,
     parties('provider', { host }),
@@ -114,14 +128,16 @@ async function promptForAnswers(file: DeclarationsFile, host: string, on: Termin
     parties('keeper', { secret: 'seal' }),
   );
   const law: string[] = [];
-  const called = { operator: 'the people who run the server', owner: 'the owner of the data' };
-  for (const name of [...(provider === '' || provider === NOBODY ? [] : [provider]), ...groups]) {
-    const known = membersOf(name, file.facts, host).flatMap(({ party }) => lawsOf(party, file.facts));
-    const who = name === 'operator' || name === 'owner' ? called[name] : name;
-    const answer = await question(`Jurisdiction of ${who}? Such as US, or US, EU`, [...new Set(known)]);
+  const called = new Map([
+    ...(provider === '' || provider === NOBODY ? [] : [[provider, provider] as const]),
+    [OPERATOR, 'the people who run the server'],
+    [OWNER, 'the owners of all accounts'],
+  ]);
+  for (const [name, who] of called) {
+    const answer = await question(`Law of ${who}? Such as US, or US, Germany`, lawsOf(name, file.facts));
     if (answer !== '') law.push(`${name}=${answer}`);
   }
-  return { provider, root, seal, law };
+  return { selfHosted, provider, root, seal, law };
 }
 
 const names = (text = ''): readonly string[] =>
@@ -130,11 +146,16 @@ const names = (text = ''): readonly string[] =>
     .map((name) => name.trim())
     .filter((name) => name !== '');
 
-function lawOf(text: string): readonly [name: string, laws: readonly string[]] {
+function lawOf(text: string): readonly [name: string, laws: readonly Law[]] {
   const [name = '', laws = ''] = text.split('=');
   if (name.trim() === '' || names(laws).length === 0)
     throw new Failure(`${JSON.stringify(text)} is not of the form NAME=LAW, such as "Acme=US".`, EXIT_USAGE);
-  return [name.trim(), names(laws)];
+  const parsed = names(laws).map((each) => {
+    const law = parseLaw(each);
+    if (law === undefined) throw new Failure(`${unknownLaw(each)}.`, EXIT_USAGE);
+    return law;
+  });
+  return [name.trim(), [...new Set(parsed)]];
 }
 
 /** Returns the declared administrators of a host or, if there are none, the report's placeholder `root`. */

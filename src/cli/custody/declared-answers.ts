@@ -2,6 +2,8 @@
  * Converts the answers to the questions of `lockholm custody declare` into facts. docs/operate/operating.md, "Declared
  * facts".
  */
+import type { Law } from '../../core/laws.ts';
+import { OWNER } from '../../custody/collect/names.ts';
 import { OPERATOR, TENANT } from '../../custody/facts.ts';
 import type { DeclaredItem, Replacement } from './declarations-file.ts';
 
@@ -45,26 +47,22 @@ export const sealKeeperReplacement = (keeper: string, at: string): Replacement =
         ],
 });
 
-/** Names that stand for several parties: the people who run the server, and the owner of the keys. */
-export const groups = ['operator', 'owner'] as const;
+/** Declares the accounts whose owners run the server themselves. */
+export const selfHostedReplacement = (accounts: readonly string[]): Replacement => ({
+  instead: [{ fact: 'selfhosted' }],
+  facts: accounts.map((account) => ({ fact: 'selfhosted', account })),
+});
 
-/** Declares the laws of a party or group. If the members of a group differ, only those without a law are changed. */
-export function lawReplacement(
-  name: string,
-  laws: readonly string[],
-  facts: readonly DeclaredItem[],
-  host: string,
-): Replacement {
-  const members = membersOf(name, facts, host);
-  const known = members.map(({ party: one }) => lawsOf(one, facts).join());
-  const isOneAnswer = known.every((law) => law === known[0]);
-  const asked = members.filter((_, index) => isOneAnswer || known[index] === '');
+/**
+ * Declares the laws of a party or group. A member's own law overrides that of its group. Earlier versions wrote a
+ * group's law for each member, so if all members have the same laws, those are replaced too.
+ */
+export function lawReplacement(name: string, laws: readonly Law[], facts: readonly DeclaredItem[]): Replacement {
+  const members = membersOf(name, facts);
+  const isOneAnswer = new Set(members.map((member) => lawsOf(member, facts).join())).size === 1;
   return {
-    instead: asked.map((member) => ({ fact: 'law', party: member.party })),
-    facts: asked.flatMap((member) => [
-      ...(member.kind === undefined ? [] : [party(member.party, member.kind, TENANT)]),
-      ...laws.map((law) => ({ fact: 'law', party: member.party, law })),
-    ]),
+    instead: [name, ...(isOneAnswer ? members : [])].map((member) => ({ fact: 'law', party: member })),
+    facts: laws.map((law) => ({ fact: 'law', party: name, law })),
   };
 }
 
@@ -72,24 +70,19 @@ export function lawReplacement(
 export const lawsOf = (name: string, facts: readonly DeclaredItem[]): readonly string[] =>
   facts.flatMap((fact) => (fact.fact === 'law' && fact.party === name ? (fact.law ?? []) : []));
 
-interface Member {
-  readonly party: string;
-  /** The kind of party, if the report has such a party for some keys only. It is then declared with its law. */
-  readonly kind?: string;
-}
+/** The roles for which earlier versions wrote the law of each group. */
+const groups: ReadonlyMap<string, { readonly owner: string; readonly kinds: readonly string[] }> = new Map([
+  [OPERATOR, { owner: OPERATOR, kinds: ['staff', 'service-account', 'keeper', 'root'] }],
+  [OWNER, { owner: TENANT, kinds: ['tenant', 'root-credential', 'hsm-administrator', 'crypto-user'] }],
+]);
 
 /** Expands a group to its declared members, plus the report's placeholder for each role that has no declared party. */
-export function membersOf(name: string, facts: readonly DeclaredItem[], host: string): readonly Member[] {
-  if (name !== 'operator' && name !== 'owner') return [{ party: name }];
-  const owner = name === 'operator' ? OPERATOR : TENANT;
-  const own = facts.filter((fact) => fact.fact === 'party' && fact.owner === owner);
-  const isOpen = (kind: string) => !facts.some((fact) => fact.fact === 'party' && fact.kind === kind);
-  const declared = own.map((fact) => ({ party: fact.party ?? '' }));
-  if (name === 'owner')
-    return [...declared, ...ownerKinds.filter(isOpen).map((kind) => ({ party: kind, kind }))];
-  const isRootKnown = facts.some((fact) => fact.fact === 'root' && fact.host === host);
-  const kinds = ['staff', 'service-account', 'keeper', ...(isRootKnown ? [] : ['root'])];
-  return [...declared, ...kinds.filter(isOpen).map((kind) => ({ party: kind }))];
+function membersOf(name: string, facts: readonly DeclaredItem[]): readonly string[] {
+  const group = groups.get(name);
+  if (group === undefined) return [];
+  const parties = facts.filter(({ fact }) => fact === 'party');
+  return [
+    ...parties.flatMap((each) => (each.owner === group.owner ? (each.party ?? []) : [])),
+    ...group.kinds.filter((kind) => parties.every((each) => each.kind !== kind)),
+  ];
 }
-
-const ownerKinds = ['tenant', 'root-credential', 'hsm-administrator', 'crypto-user'] as const;

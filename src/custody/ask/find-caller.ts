@@ -19,8 +19,10 @@ export async function findCaller(sources: Sources, who: string): Promise<NamedCa
   const { rows, viewer, declared } = sources;
   if (who === 'any account') return { origin: ANY_ACCOUNT };
   if (who === HIDDEN_ACCOUNT && viewer !== undefined) return { origin: who };
-  if (isActorKind(who) || declared.some(({ about }) => about.party === who)) return undefined;
+  if (isActorKind(who)) return undefined;
   const person = parsePerson(who);
+  // An account's id and name are one party, whichever of them a declaration uses.
+  if (person?.principal && declared.some(({ about }) => about.party === who)) return undefined;
   if (person === undefined) return findByName(sources, who);
   const { account, principal } = person;
   if (account === ANYBODY) return { origin: ANYBODY };

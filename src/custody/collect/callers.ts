@@ -5,6 +5,7 @@ import { MAX_SESSION_MS, poolTopic, UNKNOWN_HOLDER } from '../../platform/audit/
 import { UNKNOWN_POOL } from '../../services/ec2/index.ts';
 import { bucketArn } from '../../services/s3/index.ts';
 import { assumed, recorded, withBasis } from '../basis.ts';
+import { ASK_OPERATOR, type Doubt, NEW_DATA } from '../doubts.ts';
 import type { Fact, FactWithoutBasis, PartyKind } from '../facts.ts';
 import type { Cuts } from './access-path.ts';
 import { disksUnder } from './disks.ts';
@@ -15,6 +16,7 @@ import type { AccountsWithAccess } from './key-use.ts';
 import {
   ANY_ACCOUNT,
   ANYBODY,
+  accountAliases,
   bucketName,
   credentialName,
   HIDDEN_ACCOUNT,
@@ -79,8 +81,8 @@ export class Callers {
     const { people, accountNames } = this.#parts;
     if (origin === XKS_PROVIDER) return people.isDeclared(origin) ? people.of(origin) : [];
     const host = origin.replace(/^issuer /, '');
-    const names = [origin, `account ${origin}`, accountNames.get(origin), host, `https://${host}`];
-    return people.each('party').flatMap(({ party }) => (names.includes(party) ? party : []));
+    const names = [...accountAliases(origin, accountNames.get(origin)), host, `https://${host}`];
+    return people.named.filter((party) => names.includes(party));
   }
 
   /** Returns who can have a key used on the subject's data. */
@@ -199,8 +201,8 @@ export class Callers {
       }
     }
     const byProxy = await this.#proxyHolders(question, keys, origins.has(UNKNOWN_HOLDER));
-    const doubt = (all: readonly string[], because: string) =>
-      all.flatMap((origin) => (isOwner(question, origin) ? [] : this.#unproven(origin, because)));
+    const doubt = (all: readonly string[], because: string, settle = NEW_DATA) =>
+      all.flatMap((origin) => (isOwner(question, origin) ? [] : this.#unproven(origin, { because, settle })));
     // Anonymous callers can read only under SSE-S3.
     const anonymous = keys.some(({ nameInFacts, account }) => nameInFacts === sseS3Name(account))
       ? [ANYBODY]
@@ -219,19 +221,23 @@ export class Callers {
           ? [ANYBODY]
           : [],
         'may have read it in a snapshot that this report cannot trace',
+        sources.viewer ? ASK_OPERATOR : NEW_DATA,
       ),
       ...doubt(unrecorded, 'may have read it at a time that the journal no longer covers'),
       ...doubt(
         traced.length < earlierBuckets.length ? [ANYBODY] : [],
         'may have read it in a bucket or under a key that this report cannot trace',
+        sources.viewer ? ASK_OPERATOR : NEW_DATA,
       ),
       ...doubt(
         sources.isDevFolder() && !sources.checksNoSignatures() ? [ANYBODY] : [],
         'may have taken data or credentials while the server ran with --dev',
+        'Keep real data on a server whose data folder has never been used with --dev.',
       ),
       ...doubt(
         this.#parts.hasLostDeclarations ? [ANYBODY] : [],
         'may have had access to the server or its seal at a time whose declarations are lost',
+        'Have the operator find the lost rows with lockholm rows check, and restore them from a backup.',
       ),
     );
   }
@@ -288,16 +294,23 @@ export class Callers {
     ].flat();
   }
 
-  /** Returns facts that make an origin at best "not known". */
-  doubtFacts(origin: string, because: string): readonly Fact[] {
-    return withBasis(recorded('journal'), ...this.#unproven(origin, because));
+  /** Returns the facts that give an outsider a secret. */
+  holderFacts(origin: string, secret: string): readonly FactWithoutBasis[] {
+    const party = this.partyOf(origin);
+    const isDeclared = this.#declaredAs(origin).length > 0;
+    return [...(isDeclared ? [] : [outsiderParty(party)]), { fact: 'keeper', party, secret }];
   }
 
-  #unproven(origin: string, because: string): readonly FactWithoutBasis[] {
+  /** Returns facts that make an origin at best "not known". */
+  doubtFacts(origin: string, doubt: Doubt): readonly Fact[] {
+    return withBasis(recorded('journal'), ...this.#unproven(origin, doubt));
+  }
+
+  #unproven(origin: string, doubt: Doubt): readonly FactWithoutBasis[] {
     const declared = this.#declaredAs(origin);
-    if (declared.length > 0) return declared.map((party) => ({ fact: 'unproven', party, because }));
+    if (declared.length > 0) return declared.map((party) => ({ fact: 'unproven', party, ...doubt }));
     const party = this.partyOf(origin);
-    return [outsiderParty(party), { fact: 'unproven', party, because }];
+    return [outsiderParty(party), { fact: 'unproven', party, ...doubt }];
   }
 
   /** Returns the party of the caller that a question names. The owner's account is the tenant. */
@@ -337,22 +350,11 @@ export class Callers {
     const because = 'may have got it through another account, which only the operator’s report can rule out';
     return withBasis(
       assumed('the question'),
-      ...this.#ownerDoubts(question),
       ...(isNew ? [{ fact: 'party', party, kind: 'other-account', owner: party } as const] : []),
       ...(this.#parts.sources.viewer && facts.some(isShared)
-        ? [{ fact: 'unproven', party: ANYBODY, because } as const]
+        ? [{ fact: 'unproven', party: ANYBODY, because, settle: ASK_OPERATOR } as const]
         : []),
     );
-  }
-
-  /** An account that is declared as an outsider may still hold a tenant's secrets for its own keys, such as HSM logins. */
-  #ownerDoubts({ keys }: Question): readonly FactWithoutBasis[] {
-    const owners = keys.flatMap(({ account }) => this.#declaredAs(account));
-    const because = 'owns the key, but is not declared as its tenant';
-    return this.#parts.people
-      .each('party')
-      .filter(({ party, kind }) => kind === 'other-account' && owners.includes(party))
-      .map(({ party }) => ({ fact: 'unproven', party, because }));
   }
 
   /** A declared party that no other fact mentions may be a misspelled account, so nothing is proven about it. */
@@ -366,10 +368,11 @@ export class Callers {
       ),
     ]);
     const because = 'is declared, but is tied to no account, machine, place or secret';
+    const settle = 'Have the operator declare what this party has, or correct its name.';
     return candidates.flatMap(({ party }) =>
       tied.has(party)
         ? []
-        : withBasis(assumed('nobody declared what this party has'), { fact: 'unproven', party, because }),
+        : withBasis(assumed('nobody declared what this party has'), { fact: 'unproven', party, because, settle }),
     );
   }
 }

@@ -3,13 +3,14 @@
 import type { AccountId } from '../../core/ids.ts';
 import type { DeclarationsEntry } from '../../platform/audit/declaration-entries.ts';
 import type { KeyOutputs } from '../../platform/audit/views/key-outputs.ts';
-import { listAccounts } from '../../platform/auth/accounts.ts';
+import { type Account, listAccounts } from '../../platform/auth/accounts.ts';
 import { getRules, type RulesRecord } from '../../platform/service/custodians/rules.ts';
 import type { Disk } from '../../services/ec2/index.ts';
 import { recorded, toIsoTime, withBasis } from '../basis.ts';
 import { type DeclaredSince, missingDeclarations } from '../declarations.ts';
 import type { Fact, Facts } from '../facts.ts';
 import type { AccessPath, Cuts } from './access-path.ts';
+import { withSetUp } from './allegiance.ts';
 import { type BackupGroup, backupFacts, groupBackups, restoringFacts } from './backups.ts';
 import { bucketKeyFacts } from './bucket-keys.ts';
 import { Callers } from './callers.ts';
@@ -93,7 +94,7 @@ interface Common {
   readonly backups: readonly KnownBackup[];
   readonly contentProviders: readonly ContentProvider[];
   readonly credentials: readonly Credentials[];
-  readonly accountNames: ReadonlyMap<string, string>;
+  readonly accounts: ReadonlyMap<string, Account>;
   readonly erasurePending: boolean;
   readonly hasNotices: boolean;
   readonly accessPeriods: readonly AccessPeriod[];
@@ -135,11 +136,13 @@ export class Collector {
     const accountNames = new Map<string, string>(accounts.map(({ id, name }) => [id, name]));
     const silent = await sources.hsm.askExports(again);
     const hsms = await sources.hsm.names();
+    const custodians = await getRules(rows);
     const known = collectKnownNames({
       machine,
       backups: recordedBackups,
       domainKeys,
       accounts,
+      custodians: custodians?.rules.people.map(({ name }) => name) ?? [],
       hsms,
     });
     const { facts: declared, atWorst, warnings } = checkDeclarations(declaredFacts(sources.declared), known);
@@ -150,7 +153,7 @@ export class Collector {
     const lostDeclarations = missingDeclarations(entries, history);
     const read = {
       proxies,
-      custodians: await getRules(rows),
+      custodians,
       people,
       declared: [...declared, ...atWorst],
       warnings: [...(sources.isDevFolder() ? [DEV_FOLDER] : []), ...(await sources.warnings()), ...warnings],
@@ -177,7 +180,7 @@ export class Collector {
         hasLostDeclarations: lostDeclarations.length > 0,
       }),
     };
-    return new Collector(sources, { ...read, accountNames });
+    return new Collector(sources, { ...read, accounts: new Map(accounts.map((each) => [each.id, each])) });
   }
 
   get callers(): Callers {
@@ -282,7 +285,7 @@ export class Collector {
         ...restoringFacts(groups, keys, people, each),
       ]),
       ...holdings.flatMap((holding) =>
-        hsmFacts({ ...context, tenant: this.#account(holding.key.account).tenant }, holding),
+        hsmFacts({ ...context, callers, tenant: this.#account(holding.key.account).tenant }, holding),
       ),
       ...('object' in subject
         ? withBasis(
@@ -297,15 +300,16 @@ export class Collector {
     ];
     const facts = withCustodians(unapproved, this.#common, this.#sources.viewer);
     const checkSoleHolders = (each: readonly Fact[]) => withUntracedImports(this.#sources, keys, each);
-    const all = [
+    const collected = [
       ...(await checkSoleHolders(facts)),
       ...sessionKeyFacts(machine, facts),
       ...objectKeyFacts(question, this.#common, facts),
       ...formerFacts(accessPeriods, facts),
-      ...callers.untiedFacts(facts),
-      ...(this.#common.hasNotices ? await disclosureFacts(this.#sources.rows, question, facts) : []),
+      ...(this.#common.hasNotices ? await disclosureFacts(this.#sources.rows, question) : []),
       ...callers.questionFacts(question, facts),
     ];
+    const applied = withSetUp(collected, this.#common, { tenants, accounts: this.#ownersOf(question, keys) });
+    const all = [...applied, ...callers.untiedFacts(applied)];
     const usable = keys.filter((key) => this.#use(key, holdings, now).length > 0);
     const paths = usable.flatMap((key) => access.get(key.record ?? key)?.paths ?? []);
     const found = { paths, holdings, backups: groups, keyOutputs, hsmExports, silent: this.#common.silent };
@@ -331,6 +335,14 @@ export class Collector {
     return isUsable(key, now, inHsms) ? useFacts(machine, people, key, access) : [];
   }
 
+  #ownersOf({ bucketKeys = [], disk }: Question, keys: readonly KeyHistory[]) {
+    const ids = new Set([...keys, ...bucketKeys, ...(disk ? [disk] : [])].map(({ account }) => account));
+    return Array.from(ids, (id) => {
+      const { name = '', laws = [] } = this.#common.accounts.get(id) ?? {};
+      return { id, name, laws: this.#sources.supposedLaws ?? laws };
+    });
+  }
+
   /** Describes another account. Its owner has a name only if a party with its id or name is declared. */
   #otherAccount(id: string): AccountCredentials {
     const { callers, credentials, proxies } = this.#common;
@@ -344,9 +356,9 @@ export class Collector {
   }
 
   #account(id: AccountId): AccountCredentials {
-    const { people, credentials, accountNames } = this.#common;
+    const { people, credentials, accounts } = this.#common;
     const own = credentials.filter(({ account }) => account === id);
-    return { id, tenant: people.tenantOf(id, accountNames.get(id) ?? ''), credentials: own };
+    return { id, tenant: people.tenantOf(id, accounts.get(id)?.name ?? ''), credentials: own };
   }
 
   /**

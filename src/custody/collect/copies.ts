@@ -3,6 +3,7 @@ import { type AccountId, parseAccountId, parseKeyId, parseRegion } from '../../c
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { allImports, type Export, exportsOf, importsOf, sameMaterial } from '../../services/kms/index.ts';
 import { assumed, recorded, withBasis } from '../basis.ts';
+import { ASK_OPERATOR } from '../doubts.ts';
 import { type Fact, type FactOf, type FactWithoutBasis, factsOfKind } from '../facts.ts';
 import type { Subject } from '../judge.ts';
 import type { HsmMaterialName } from './hsm-facts.ts';
@@ -131,13 +132,14 @@ export async function withUntracedImports(
     viewer === undefined
       ? 'may have access through another imported key, whose material cannot be compared and is not declared to have a different sole holder'
       : 'may have access through an import of the same material into another account, which only the operator’s report can rule out';
+  const settle = viewer === undefined ? 'Declare the sole holder of every other imported key.' : ASK_OPERATOR;
   const checked = await Array.fromAsync(facts, async (fact) =>
     fact.fact === 'sole' && (await mayHaveTwin(fact))
       ? withBasis(
           assumed('its sole holder may have imported the material twice'),
           { fact: 'keeper', party: fact.party, secret: fact.material },
           { fact: 'party', party: ANYBODY, kind: 'other-account', owner: ANYBODY },
-          { fact: 'unproven', party: ANYBODY, because },
+          { fact: 'unproven', party: ANYBODY, because, settle },
         )
       : [fact],
   );

@@ -1,9 +1,11 @@
 /** Converts the declarations in the settings to facts, and checks them against the server's own observations. */
 
+import { didYouMean } from '../../core/did-you-mean.ts';
+import { parseLaw, unknownLaw } from '../../core/laws.ts';
 import type { Declared } from '../declarations.ts';
 import { partiesIn } from '../defaults.ts';
-import { type Fact, type FactName, factText, OPERATOR, partyKinds, TENANT, vocabulary } from '../facts.ts';
-import { DATA_FOLDER, DATABASE, FRONT, type Names, SEAL } from './names.ts';
+import { type Fact, type FactName, factText, OPERATOR, vocabulary } from '../facts.ts';
+import { builtInParties, DATA_FOLDER, DATABASE, FRONT, type Names, OWNER, SEAL } from './names.ts';
 import type { Machine } from './sources.ts';
 
 const isFactName = (name: string): name is FactName => Object.hasOwn(vocabulary, name);
@@ -29,8 +31,9 @@ export interface KnownNames extends Names {
   readonly user: string;
   /** The hosts and users of nodes, now and at any time. */
   readonly nodes?: Pick<NonNullable<Machine['nodes']>, 'present' | 'ever'> | undefined;
-  /** The ids and names of the accounts. */
-  readonly accounts: readonly string[];
+  /** The names of each account. */
+  readonly accounts: readonly (readonly string[])[];
+  readonly custodians: readonly string[];
   /** The places that still exist at their original location. */
   readonly present: readonly string[];
 }
@@ -50,19 +53,21 @@ export const THIS = 'this';
  * Validates declarations, which never override what the server observes. If a declaration gives a party access to
  * something unknown, it is read as access to the server itself, so that a typo cannot hide that access.
  */
-export function checkDeclarations(declared: readonly Fact[], known: KnownNames): CheckedDeclarations {
+export function checkDeclarations(given: readonly Fact[], known: KnownNames): CheckedDeclarations {
+  const declared = withOneNameForAccounts(given, known);
   const here = declared.map((fact) =>
     'host' in fact && fact.host === THIS ? { ...fact, host: known.host } : fact,
   );
   const parties = new Set([
-    ...partyKinds,
+    ...builtInParties,
+    ...known.custodians,
     ...partiesIn(here.filter(({ fact }) => fact !== 'law' && fact !== 'confined')),
   ]);
   // A law for an account declares that account as a party.
   for (const fact of declared) {
     if (fact.fact !== 'law' || parties.has(fact.party)) continue;
     const { party, basis } = fact;
-    if (!known.accounts.includes(party)) continue;
+    if (!known.accounts.flat().includes(party)) continue;
     parties.add(party);
     here.push({ fact: 'party', party, kind: 'other-account', owner: party, basis });
   }
@@ -88,12 +93,28 @@ export function checkDeclarations(declared: readonly Fact[], known: KnownNames):
     ],
     atWorst: checked.flatMap(({ counts, because }) => (because === undefined ? [] : (counts ?? []))),
     warnings: checked.flatMap(({ counts, because }, index) => {
-      const given = declared[index];
-      if (because === undefined || given === undefined) return [];
-      const instead = counts === undefined ? 'It does not count' : `It counts as ${factText(counts)}`;
-      return [`The declaration ${factText(given)} is not accepted as written: ${because}. ${instead}.`];
+      const written = given[index];
+      if (because === undefined || written === undefined) return [];
+      const worst = counts && (counts.fact === 'law' ? 'every law' : factText(counts));
+      const instead = worst === undefined ? 'It does not count' : `It counts as ${worst}`;
+      return [`The declaration ${factText(written)} is not accepted as written: ${because}. ${instead}.`];
     }),
   };
+}
+
+/** An account's id and name are one party, which gets the first of them that a declaration uses. */
+function withOneNameForAccounts(declared: readonly Fact[], { accounts }: KnownNames): readonly Fact[] {
+  const used = declared.flatMap((fact) => ('party' in fact && !builtInParties.includes(fact.party) ? fact.party : []));
+  const first = new Map<string, string>();
+  for (const aliases of accounts) {
+    const names = used.filter((name) => aliases.includes(name));
+    for (const name of names) first.set(name, names[0] ?? name);
+  }
+  return declared.map((fact) => {
+    if (!('party' in fact)) return fact;
+    const party = first.get(fact.party) ?? fact.party;
+    return fact.fact === 'party' && fact.owner === fact.party ? { ...fact, party, owner: party } : { ...fact, party };
+  });
 }
 
 interface CheckedFact {
@@ -116,8 +137,13 @@ function checkedFact(
     case 'party':
       return checkedOwner(fact, parties);
     case 'law':
+      return parties.has(fact.party) ? checkedLaw(fact) : unknownParty(fact.party, parties);
     case 'confined':
-      return parties.has(fact.party) ? { counts: fact } : { because: `no party is called ${fact.party}` };
+      return parties.has(fact.party) ? { counts: fact } : unknownParty(fact.party, parties);
+    case 'selfhosted':
+      return known.accounts.flat().includes(fact.account)
+        ? { counts: fact }
+        : { because: `there is no account ${fact.account}` };
     case 'place':
       return checkedPlace(fact, known);
     case 'retention':
@@ -129,10 +155,20 @@ function checkedFact(
   }
 }
 
+const unknownParty = (name: string, parties: ReadonlySet<string>): CheckedFact => ({
+  because: `no party is called ${name}${didYouMean(name, [...parties])}`,
+});
+
+/** A text that names no law stays as it is, and rule 19 reads it as every law. */
+function checkedLaw(fact: Fact & { readonly fact: 'law' }): CheckedFact {
+  const law = parseLaw(fact.law);
+  return law === undefined ? { counts: fact, because: unknownLaw(fact.law) } : { counts: { ...fact, law } };
+}
+
 /** A party that is declared to belong to an unknown party belongs to the operator. */
 function checkedOwner(fact: Fact & { readonly fact: 'party' }, parties: ReadonlySet<string>): CheckedFact {
   const { owner } = fact;
-  if (owner === OPERATOR || owner === TENANT || parties.has(owner)) return { counts: fact };
+  if (owner !== OWNER && parties.has(owner)) return { counts: fact };
   return {
     counts: { ...fact, owner: OPERATOR },
     because: `an owner must be ${OPERATOR}, ${TENANT} or a declared party, and ${owner} is none of these`,

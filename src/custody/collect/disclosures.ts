@@ -11,17 +11,17 @@ import {
   serviceKeyName,
 } from '../../platform/service/custodians/notices.ts';
 import { bucketArn } from '../../services/s3/index.ts';
-import { areSeparate } from '../ask/jurisdictions.ts';
 import { recorded, withBasis } from '../basis.ts';
-import { type Fact, type FactWithoutBasis, factsOfKind } from '../facts.ts';
+import { NEW_DATA } from '../doubts.ts';
+import type { Fact, FactWithoutBasis } from '../facts.ts';
 import { sseS3Name } from './names.ts';
 import type { Question } from './question.ts';
 
 export const hasNotices = async (rows: Rows): Promise<boolean> =>
   (await rows.scan(noticeTable, '', { limit: 1 })).length > 0;
 
-/** Returns the facts about each such authority. `known` are the subject's other facts. */
-export async function disclosureFacts(rows: Rows, question: Question, known: readonly Fact[]) {
+/** Returns the facts about each such authority. */
+export async function disclosureFacts(rows: Rows, question: Question) {
   const { subject, bucketKeys = [] } = question;
   const own = 'object' in subject ? [subject.object.replace(/^s3:\/\//, bucketArn(''))] : [];
   const doubt =
@@ -32,13 +32,13 @@ export async function disclosureFacts(rows: Rows, question: Question, known: rea
   // The name of a deleted bucket can pass to another account.
   for await (const order of ordersOn(rows, own))
     if (bucketKeys.every(({ account }) => account === order.account))
-      facts.push(...authorityFacts(order, known), {
+      facts.push(...authorityFacts(order), {
         fact: 'disclosed',
         party: partyOf(order),
         order: order.id,
       });
   for await (const order of ordersOn(rows, relatedNames(question)))
-    facts.push(...authorityFacts(order, known), { fact: 'unproven', party: partyOf(order), because: doubt });
+    facts.push(...authorityFacts(order), { fact: 'unproven', party: partyOf(order), because: doubt, settle: NEW_DATA });
   return withBasis(recorded('store'), ...facts);
 }
 
@@ -46,7 +46,7 @@ export async function disclosureFacts(rows: Rows, question: Question, known: rea
 export async function disclosedCopyFacts(rows: Rows, arn: string): Promise<readonly Fact[]> {
   const because = `may have received a copy from ${arn}`;
   return (await Array.fromAsync(ordersOn(rows, [arn]), partyOf)).flatMap((party) =>
-    withBasis(recorded('store'), partyFact(party), { fact: 'unproven', party, because }),
+    withBasis(recorded('store'), partyFact(party), { fact: 'unproven', party, because, settle: NEW_DATA }),
   );
 }
 
@@ -71,10 +71,8 @@ const partyOf = ({ authority }: Disclosed): string => `${authority} (by legal or
 const partyFact = (party: string) =>
   ({ fact: 'party', party, kind: 'order-recipient', owner: party }) as const;
 
-/** Laws are free text, so the authority also counts under each declared law that may be the same one. */
-function authorityFacts(order: Disclosed, known: readonly Fact[]): readonly FactWithoutBasis[] {
+/** The law of an order is free text. If it names no law, the authority counts under every law. */
+function authorityFacts(order: Disclosed): readonly FactWithoutBasis[] {
   const party = partyOf(order);
-  const declared = new Set(factsOfKind(known, 'law').map(({ law }) => law));
-  const laws = [order.law, ...[...declared].filter((law) => !areSeparate(law, order.law))];
-  return [partyFact(party), ...laws.map((law) => ({ fact: 'law', party, law }) as const)];
+  return [partyFact(party), { fact: 'law', party, law: order.law }];
 }

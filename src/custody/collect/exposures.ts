@@ -63,10 +63,10 @@ export const accessPeriodsOf = (
         present: [],
       };
       const { facts: declared, atWorst } = checkDeclarations(declaredFacts(facts), then);
-      const people = new People(declared);
+      const people = new People([...declared, ...factsOfKind(atWorst, 'law')]);
       const partiesWithAccess = [
         ...new Set([own, ...ever].flatMap((each) => partiesWithAccessTo(people, each.host, each.user))),
-        ...partiesIn(atWorst),
+        ...partiesIn(atWorst.filter(({ fact }) => fact !== 'law')),
       ];
       return {
         from,

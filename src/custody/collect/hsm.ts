@@ -5,6 +5,7 @@
 
 import { assumed, enforced, recorded, toIsoTime, withBasis } from '../basis.ts';
 import { CLEAR, type Fact, type FactWithoutBasis } from '../facts.ts';
+import type { Callers } from './callers.ts';
 import { type AccessPeriod, accessPeriodsAt, exposures } from './exposures.ts';
 import type { HsmBackup, HsmCluster, HsmMember, HsmSharing, SavedSecrets } from './hsm-facts.ts';
 import { type HsmUsers, hsmUsers } from './hsm-users.ts';
@@ -50,6 +51,7 @@ interface HsmContext {
   readonly people: People;
   readonly machine: Machine;
   readonly tenant: string;
+  readonly callers: Pick<Callers, 'doubtFacts' | 'holderFacts'>;
 }
 
 /** Returns the facts about a material in one cluster: users, members, backups and past exposure. */
@@ -68,6 +70,13 @@ export function hsmFacts(given: HsmContext, holding: ClusterWithMaterial): reado
       material: holding.material.id,
       answer: 'no',
     }),
+    ...(key.name === undefined && !key.isSupposed
+      ? []
+      : withBasis(enforced('the front, which relays the calls of KMS to the HSMs', context.machine.host), {
+          fact: 'passes',
+          process: FRONT,
+          key: key.nameInFacts,
+        })),
     ...cluster.members.flatMap((member) => memberFacts(context, holding, member)),
     ...cluster.backups.flatMap((backup) => backupOf(context, holding, backup)),
     ...(cluster.sharing ?? []).flatMap((sharing) => sharingFacts(context, holding, sharing)),
@@ -113,33 +122,31 @@ function deviceFacts(context: HsmContext, { cluster, material }: ClusterWithMate
  * follows what the other does with them, so no answer is a certain no.
  */
 function sharingFacts(
-  { people }: HsmContext,
+  { callers }: HsmContext,
   { material }: ClusterWithMaterial,
   { account, backupId, role }: HsmSharing,
 ): readonly Fact[] {
-  const party = account === '*' ? ANYBODY : account;
-  const isDeclared = people.each('party').some((known) => known.party === party);
-  const named: readonly FactWithoutBasis[] = isDeclared
-    ? []
-    : [{ fact: 'party', party, kind: 'other-account', owner: party }];
+  const origin = account === '*' ? ANYBODY : account;
+  const settle = 'Encrypt the data again under a key in a new cluster whose backups you do not share.';
   if (role !== 'source' && role !== 'restored') {
     const because = {
       founder: `shared the HSM backup ${backupId} that the cluster came from, and may know its unlock code and passwords`,
       'may restore': `may restore the shared HSM backup ${backupId}, and may have been given its unlock code or a password`,
       'restored earlier': `restored the HSM backup ${backupId}, and may know the cluster’s key, unlock code and passwords`,
     }[role];
-    return withBasis(recorded('store'), ...named, { fact: 'unproven', party, because });
+    const step = role === 'may restore' ? `Stop sharing the HSM backup ${backupId}.` : settle;
+    return callers.doubtFacts(origin, { because, settle: step });
   }
   const because = `may have access through the HSMs of account ${account}, which has the keys of the shared backup ${backupId}`;
-  return withBasis(
-    assumed(
-      `an account that ${role === 'source' ? 'shared' : 'restored'} the HSM backup ${backupId} controls its keys`,
+  return [
+    ...withBasis(
+      assumed(
+        `an account that ${role === 'source' ? 'shared' : 'restored'} the HSM backup ${backupId} controls its keys`,
+      ),
+      ...callers.holderFacts(origin, material.id),
     ),
-    ...named,
-    { fact: 'keeper', party, secret: material.id },
-    { fact: 'party', party: ANYBODY, kind: 'other-account', owner: ANYBODY },
-    { fact: 'unproven', party: ANYBODY, because },
-  );
+    ...callers.doubtFacts(ANYBODY, { because, settle }),
+  ];
 }
 
 /** The parties that ever had access to the machine, and so to the PIN in the memory of its HSMs. */

@@ -3,6 +3,7 @@
 import { backupExists } from './backups.ts';
 import type { KnownNames } from './declared.ts';
 import {
+  accountAliases,
   backupName,
   COMMAND,
   credentialName,
@@ -28,11 +29,12 @@ interface Inventory {
   readonly backups: readonly KnownBackup[];
   readonly domainKeys: readonly number[];
   readonly accounts: readonly { readonly id: string; readonly name: string }[];
+  readonly custodians: readonly string[];
   readonly hsms: Names;
 }
 
 /** Lists the hosts, users, processes, places and secrets against which declarations are checked. */
-export function collectKnownNames({ machine, backups, domainKeys, accounts, hsms }: Inventory): KnownNames {
+export function collectKnownNames({ machine, backups, domainKeys, accounts, custodians, hsms }: Inventory): KnownNames {
   const { host, user, nodes, volumeMachines = [] } = machine;
   const database = nodes === undefined ? [] : [DATABASE];
   const hasSeal = machinesOf(machine).some(({ seal }) => seal.isThere);
@@ -41,7 +43,8 @@ export function collectKnownNames({ machine, backups, domainKeys, accounts, hsms
     host,
     user,
     nodes,
-    accounts: accounts.flatMap(({ id, name }) => [id, `account ${id}`, name]),
+    accounts: accounts.map(({ id, name }) => accountAliases(id, name)),
+    custodians,
     hosts: [...hsms.hosts, ...volumeMachines],
     users: [user, ...hsms.users],
     processes: [FRONT, ENGINE, ...hsms.processes, ...volumeMachines.map(volumeHostName)],

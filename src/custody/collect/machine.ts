@@ -2,7 +2,7 @@
 
 import { assumed, enforced, recorded, withBasis } from '../basis.ts';
 import { CLEAR, type Fact, type FactWithoutBasis, OPERATOR } from '../facts.ts';
-import { DATA_FOLDER, ENGINE, FRONT, SEAL, SEAL_FILE } from './names.ts';
+import { DATA_FOLDER, ENGINE, FRONT, SEAL, SEAL_FILE, SLOT_HOLDERS } from './names.ts';
 import { buildFacts, type People } from './people.ts';
 import type { Machine } from './sources.ts';
 
@@ -69,8 +69,6 @@ function folders(people: People, { host, seal }: Machine): readonly Fact[] {
     ...(seal.heldSlots === undefined ? [] : slotHolders()),
   ];
 }
-
-const SLOT_HOLDERS = 'slot-holders';
 
 /** They count as one party of the operator, whoever else is declared to keep the seal. */
 const slotHolders = (): readonly Fact[] =>

@@ -1,5 +1,7 @@
 /** The names of the system's parts in facts. Declarations use the same names (docs/reference/custody.md, "Names"). */
 
+import { OPERATOR, partyKinds } from '../facts.ts';
+
 export const FRONT = 'front';
 export const ENGINE = 'engine';
 export const VOLUME_HOST = 'volume-host';
@@ -32,6 +34,15 @@ export const OBJECT_KEY = 'object-key';
 export const COMMAND = 'command';
 /** Any access key of the account that is active. */
 export const credentialName = (account: string): string => `credential:${account}`;
+/** In a declared law, stands for the owner of whatever subject is judged, with all its people. */
+export const OWNER = 'owner';
+/** The party of those who can open a slot of the seal that is not a file. */
+export const SLOT_HOLDERS = 'slot-holders';
+/** The parties and groups that a law can be declared for without declaring them first. */
+export const builtInParties: readonly string[] = [OPERATOR, OWNER, ...partyKinds, SLOT_HOLDERS];
+/** The names by which a declaration can refer to an account. They all mean one party. */
+export const accountAliases = (id: string, name?: string): readonly string[] =>
+  name ? [id, `account ${id}`, name] : [id, `account ${id}`];
 /** Used instead of an account id to mean all callers, including anonymous ones. */
 export const ANYBODY = 'anybody';
 /** Used instead of an account id to mean every account of the server. */

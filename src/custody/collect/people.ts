@@ -4,6 +4,7 @@
  */
 
 import { assumed, enforced, recorded, withBasis } from '../basis.ts';
+import { partiesIn } from '../defaults.ts';
 import {
   type Fact,
   type FactName,
@@ -12,14 +13,21 @@ import {
   factsOfKind,
   OPERATOR,
   type PartyKind,
+  partyKinds,
   TENANT,
 } from '../facts.ts';
 import { FRONT, SEAL } from './names.ts';
 import type { Machine } from './sources.ts';
 
+/** The roles that every server has. Their placeholders belong to the operator. */
+export const SERVER_ROLES: readonly PartyKind[] = ['staff', 'service-account', 'root', 'keeper', 'build'];
+/** In a tenant's report, this begins the name of a party that stands for those that the tenant may not see. */
+export const UNNAMED = 'an unnamed ';
+
 /** Looks up parties in the declared facts. */
 export class People {
   readonly #declared: readonly Fact[];
+  #named: readonly string[] | undefined;
 
   constructor(declared: readonly Fact[]) {
     this.#declared = declared;
@@ -31,6 +39,13 @@ export class People {
 
   each<Name extends FactName>(name: Name): readonly FactOf<Name>[] {
     return factsOfKind(this.#declared, name);
+  }
+
+  /** Every party that a declaration describes, or gives something to, other than a placeholder. */
+  get named(): readonly string[] {
+    const isPlaceholder = (name: string) => partyKinds.some((kind) => kind === name) && !this.owner(name);
+    this.#named ??= partiesIn(this.#declared.filter(({ fact }) => fact !== 'law' && fact !== 'confined')).filter((name) => !isPlaceholder(name));
+    return this.#named;
   }
 
   /** Returns the declared parties of a kind or, if there are none, a placeholder named after the kind. */
@@ -46,6 +61,14 @@ export class People {
   get serversUser(): readonly string[] {
     return [...this.of('service-account'), ...this.#unconfinedStaff];
   }
+
+  /** The parties that are known to work for the operator, including the placeholders of its roles. */
+  get operators(): readonly string[] {
+    const declared = this.each('party').filter(({ party, owner }) => owner === OPERATOR && !this.isUnnamed(party));
+    return [...declared.map(({ party }) => party), ...SERVER_ROLES.filter((kind) => !this.isDeclared(kind))];
+  }
+
+  isUnnamed = (party: string): boolean => party.startsWith(UNNAMED);
 
   get #unconfinedStaff(): readonly string[] {
     const confined = new Set(this.each('confined').map(({ party }) => party));

@@ -1,6 +1,7 @@
 /** Data that collectors read from the running system, bound in `operator/`. Nothing here changes a key. */
 
 import type { AccountId } from '../../core/ids.ts';
+import type { Law } from '../../core/laws.ts';
 import type { MaybePromise } from '../../core/maybe-promise.ts';
 import type { DeclarationsEntry } from '../../platform/audit/declaration-entries.ts';
 import type { Delivery } from '../../platform/audit/views/deliveries.ts';
@@ -86,6 +87,8 @@ export interface Sources {
   readonly now: () => number;
   readonly machine: () => Promise<Machine>;
   readonly declared: readonly Declared[];
+  /** Replaces the laws that accounts have declared for themselves, in a question that supposes a set-up. */
+  readonly supposedLaws?: readonly Law[];
   /** Returns the history of declarations, oldest first. The last entry is current. */
   readonly declarations: () => Promise<readonly DeclaredSince[]>;
   /** Returns the journal entries that record a change of the declarations. */

@@ -55,9 +55,10 @@ const topics: readonly Topic[] = [
   },
   {
     about: 'who rents the machine out',
-    assumed: 'nobody: it is the operator’s own',
+    assumed: 'a hosting company, which is under every law',
     names: (facts) => {
-      const known = new Set(factsOfKind(facts, 'provider').map(({ host }) => host));
+      const declared = factsOfKind(facts, 'provider').filter(({ basis }) => basis.basis !== 'assumed');
+      const known = new Set(declared.map(({ host }) => host));
       return hostsIn(facts).filter((host) => !known.has(host));
     },
     declare: (host) => `{fact: provider, party: NAME, host: ${quoted(host)}}`,

@@ -12,6 +12,7 @@ import { hasCopy } from '../collect/earlier-keys.ts';
 import { ANYBODY, bucketName } from '../collect/names.ts';
 import { usedMaterials } from '../collect/objects.ts';
 import type { Sources } from '../collect/sources.ts';
+import { ASK_OPERATOR, type Doubt, NEW_DATA } from '../doubts.ts';
 import { type Fact, factsOfKind } from '../facts.ts';
 import { judge } from '../judge.ts';
 import { type FoundSubject, SubjectError } from './found-subject.ts';
@@ -139,15 +140,21 @@ async function namedDoubts(parts: Parts, found: FoundSubject, name: string): Pro
 async function copyDoubts(parts: Parts, found: FoundSubject, copy: FoundSubject): Promise<readonly Fact[]> {
   const collected = await unlessRefused(parts.collect({ ...copy, caller: found.caller }));
   if (collected === undefined) return untraced(parts);
-  const because = `may have access to a copy: data was copied to ${copy.name}`;
+  const doubt = {
+    because: `may have access to a copy: data was copied to ${copy.name}`,
+    settle: `Ask the same question about ${copy.name}, or erase that copy and its backups.`,
+  };
   return [
-    ...parts.collector.callers.withOwnerAsTenant(found, found.account, readerFacts(copy, collected, because)),
-    ...(copy.account === found.account ? [] : parts.collector.callers.doubtFacts(copy.account, because)),
+    ...parts.collector.callers.withOwnerAsTenant(found, found.account, readerFacts(copy, collected, doubt)),
+    ...(copy.account === found.account ? [] : parts.collector.callers.doubtFacts(copy.account, doubt)),
   ];
 }
 
-const untraced = ({ collector }: Parts): readonly Fact[] =>
-  collector.callers.doubtFacts(ANYBODY, 'may have access to a copy that this report cannot trace');
+const untraced = ({ collector, sources }: Parts): readonly Fact[] =>
+  collector.callers.doubtFacts(ANYBODY, {
+    because: 'may have access to a copy that this report cannot trace',
+    settle: sources.viewer === undefined ? NEW_DATA : ASK_OPERATOR,
+  });
 
 /** Returns undefined for a subject that does not exist, or that the tenant who asks may not have judged. */
 const unlessRefused = <T>(result: Promise<T>): Promise<T | undefined> =>
@@ -157,7 +164,7 @@ const unlessRefused = <T>(result: Promise<T>): Promise<T | undefined> =>
   });
 
 /** If a group can read the copy and none of its members can alone, all of them count. */
-function readerFacts({ subject }: FoundSubject, { facts }: Collected, because: string): readonly Fact[] {
+function readerFacts({ subject }: FoundSubject, { facts }: Collected, doubt: Doubt): readonly Fact[] {
   const judged = judge(facts, subject);
   const able = actorsOf(judged).filter((actor) => !isNegative(readAccessOfActor(judged, actor).ability));
   const readers = new Set<string>();
@@ -165,6 +172,6 @@ function readerFacts({ subject }: FoundSubject, { facts }: Collected, because: s
     if (!parties.some((party) => readers.has(party))) for (const party of parties) readers.add(party);
   return [
     ...factsOfKind(facts.facts, 'party').filter(({ party }) => readers.has(party)),
-    ...[...readers].flatMap((party) => withBasis(recorded('journal'), { fact: 'unproven', party, because })),
+    ...[...readers].flatMap((party) => withBasis(recorded('journal'), { fact: 'unproven', party, ...doubt })),
   ];
 }

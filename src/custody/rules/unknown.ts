@@ -7,7 +7,7 @@ import { has, member, type Rule, ruleNumbers, type World } from './clause.ts';
 export const UNKNOWN_PARTY = 'somebody unknown';
 
 /** 20 unknown(m) :- came(m,outside), no sole(_,m). */
-const hasUnknownOrigin = (world: World, material: string): boolean =>
+export const hasUnknownOrigin = (world: World, material: string): boolean =>
   world.each('came').some((came) => came.material === material && came.from === 'outside') &&
   !world.each('sole').some((sole) => sole.material === material);
 

@@ -1,20 +1,22 @@
 /** Selects the declarations that a tenant may see. A missing declaration counts at its worst, so hiding one is safe. */
 
 import { declaredFacts } from '../collect/declared.ts';
-import { People } from '../collect/people.ts';
+import { accountAliases, builtInParties } from '../collect/names.ts';
+import { People, SERVER_ROLES, UNNAMED } from '../collect/people.ts';
 import type { Declared } from '../declarations.ts';
-import { OPERATOR, partyKinds, TENANT } from '../facts.ts';
+import { OPERATOR, TENANT } from '../facts.ts';
 
 export interface Viewer {
   readonly id: string;
   readonly name: string;
   /** The ids and names of all other accounts. */
   readonly others: ReadonlySet<string>;
+  /** Every tenant can read the names of the custodians in their rules. */
+  readonly custodians?: readonly string[];
   /** Whether a machine, user, process, place, secret, key or material belongs to another account. */
   readonly isForeign: (name: string) => boolean;
 }
 
-const SERVER_ROLES = ['staff', 'service-account', 'root', 'keeper', 'build'];
 /** The kinds to which the collectors give powers. */
 const ROLES = [...SERVER_ROLES, 'hsm-administrator', 'crypto-user', 'root-credential'];
 
@@ -25,14 +27,16 @@ const thingsIn = ({ about }: Declared): readonly string[] => THINGS.flatMap((fie
 export function declarationsFor(viewer: Viewer, all: readonly Declared[]): readonly Declared[] {
   const concerning = all.filter((fact) => !thingsIn(fact).some(viewer.isForeign));
   const shown = visibleParties(viewer, all, concerning);
-  const isShown = ({ about: { party } }: Declared) => party === undefined || shown.has(party);
+  const isShown = ({ about: { party, account } }: Declared) =>
+    (party === undefined || shown.has(party)) &&
+    (account === undefined || accountAliases(viewer.id, viewer.name).includes(account));
   const parties = all.filter(({ fact }) => fact === 'party');
   // All declared parties of a kind share its role, so one placeholder without a law stands for the hidden ones.
   const placeholders = ROLES.flatMap((kind) => {
     const hidden = parties.find((fact) => fact.about.kind === kind && !isShown(fact));
     if (hidden === undefined) return [];
     const owner = hidden.about.owner === TENANT ? TENANT : OPERATOR;
-    return { ...hidden, declaredBy: 'the operator', about: { party: `an unnamed ${kind}`, kind, owner } };
+    return { ...hidden, declaredBy: 'the operator', about: { party: `${UNNAMED}${kind}`, kind, owner } };
   });
   return [...concerning.filter(isShown), ...placeholders];
 }
@@ -62,7 +66,7 @@ function visibleParties(
     )
     .map(({ party }) => party);
   const shown = new Set([
-    ...[...partyKinds, viewer.id, `account ${viewer.id}`, viewer.name, ...byOwner],
+    ...[...builtInParties, ...accountAliases(viewer.id, viewer.name), ...(viewer.custodians ?? []), ...byOwner],
     ...(viewer.others.has(own) ? [] : [own]),
     ...withPower(concerning),
   ]);

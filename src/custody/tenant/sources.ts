@@ -10,6 +10,7 @@ import { listAccounts } from '../../platform/auth/accounts.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { listActions } from '../../platform/service/custodians/actions.ts';
+import { getRules } from '../../platform/service/custodians/rules.ts';
 import { clusterTable } from '../../services/cloudhsm/index.ts';
 import { lineageIds } from '../../services/kms/index.ts';
 import { bucketsByAccount } from '../../services/s3/index.ts';
@@ -156,6 +157,7 @@ async function viewerOf(
   return {
     id,
     name: accounts.find((each) => each.id === id)?.name ?? '',
+    custodians: (await getRules(all.rows))?.rules.people.map(({ name }) => name) ?? [],
     others: new Set(accounts.flatMap((each) => (each.id === id ? [] : [each.id, each.name]))),
     isForeign: (name) =>
       foreign.has(name) ||

@@ -3,6 +3,7 @@
 import { randomInt } from 'node:crypto';
 import type { Clock } from '../../core/clock.ts';
 import { type AccountId, assertDefined, FIRST_ACCOUNT, parseAccountId } from '../../core/ids.ts';
+import type { Law } from '../../core/laws.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
 import type { Rows, RowsChange } from '../database/rows-contract.ts';
 import { scanAll } from '../database/scan-all.ts';
@@ -14,6 +15,8 @@ export interface Account {
   readonly name: string;
   /** IAM's account alias; null after it was deleted. */
   readonly alias?: string | null;
+  /** The laws that the account has declared for itself. */
+  readonly laws?: readonly Law[];
   /** The maximum total size of the account's S3 buckets, in bytes. */
   readonly storageLimit?: number;
   /** While the account is suspended, the id of the restore that suspended it. */

@@ -9,6 +9,7 @@ import type { Platform } from '../../platform/service/platform.ts';
 import { noResource } from '../../platform/service/resolvers.ts';
 import { cloudTrailService } from '../cloudtrail/index.ts';
 import { ec2Service, getVolumeConnection } from '../ec2/index.ts';
+import { getAccountLaw, putAccountLaw } from './account-law.ts';
 import { countEvents, listEvents } from './events.ts';
 import { operation } from './operation.ts';
 import { getCustodianRules, listOperatorActions, listOrders } from './oversight.ts';
@@ -80,6 +81,8 @@ export const lockholmService = defineService({
     getLogProof,
     getRootRecipient,
     putRootRecipient,
+    getAccountLaw,
+    putAccountLaw,
     getCustodianRules,
     listOperatorActions,
     listOrders,
@@ -104,6 +107,8 @@ export const lockholmService = defineService({
     GetRootRecipient: 'none',
     // The caller can open the next root access key that the custodians create.
     PutRootRecipient: 'account',
+    GetAccountLaw: 'none',
+    PutAccountLaw: 'none',
     GetCustodianRules: 'none',
     ListOperatorActions: 'none',
     ListOrders: 'none',
@@ -124,6 +129,7 @@ export const lockholmService = defineService({
   // The console checks no proofs. The others would give a new link, a volume's content, or the next root access key.
   inConsole: [
     ...['RedeemSignInLink', 'EndConsoleSession'],
+    ...['GetAccountLaw', 'PutAccountLaw'],
     ...[
       'CountEvents',
       'ListEvents',

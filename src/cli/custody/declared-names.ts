@@ -1,0 +1,67 @@
+/** Checks the names in a declaration against the settings file and, if it is running, the server. */
+
+import { didYouMean } from '../../core/did-you-mean.ts';
+import { parseAccountId } from '../../core/ids.ts';
+import { builtInParties } from '../../custody/collect/names.ts';
+import type { Custodians } from '../../operator/custodians/operations/describe-custodians.ts';
+import { loadSettings } from '../../settings/settings.ts';
+import { EXIT_USAGE, Failure } from '../failure.ts';
+import { askServer } from '../operator-client.ts';
+import type { DeclaredItem } from './declarations-file.ts';
+
+interface ServerNames {
+  readonly accounts: readonly { readonly AccountId: string; readonly Name: string }[];
+  readonly custodians: readonly string[];
+}
+
+export class DeclaredNames {
+  /** Undefined if no server is running. */
+  readonly #server: ServerNames | undefined;
+
+  private constructor(server: ServerNames | undefined) {
+    this.#server = server;
+  }
+
+  /** `config` is the settings file, if it exists. */
+  static async open(config: string | undefined, env: Readonly<NodeJS.ProcessEnv>): Promise<DeclaredNames> {
+    const { LOCKHOLM_CONFIG: _, ...others } = env;
+    const { data } = loadSettings({ flags: { config }, env: others, cwd: process.cwd() });
+    const [listed, described] = await Promise.all([
+      askServer(data, 'ListAccounts', {}),
+      askServer(data, 'DescribeCustodians', {}),
+    ]);
+    const custodians = JSON.parse(described?.Custodians ?? 'null') as Custodians | null;
+    const people = custodians?.rules.people ?? [];
+    return new DeclaredNames(listed && { accounts: listed.Accounts, custodians: people.map(({ name }) => name) });
+  }
+
+  /** Returns the id of the account with this id or name. Throws Failure if there is none. */
+  accountId(name: string): string {
+    const accounts = this.#server?.accounts;
+    if (accounts === undefined && parseAccountId(name)) return name;
+    const found = accounts?.find(({ AccountId, Name }) => AccountId === name || Name === name);
+    if (found === undefined) throw this.#unknown('account', name, this.#accountNames);
+    return found.AccountId;
+  }
+
+  /** Returns the name if it is that of a party or group. Throws Failure otherwise. */
+  party(name: string, facts: readonly DeclaredItem[]): string {
+    const declared = facts.flatMap(({ party }) => party ?? []);
+    const known = [...builtInParties, ...declared, ...(this.#server?.custodians ?? []), ...this.#accountNames];
+    if (known.includes(name) || (this.#server === undefined && parseAccountId(name))) return name;
+    throw this.#unknown('party', name, known);
+  }
+
+  get #accountNames(): readonly string[] {
+    return this.#server?.accounts.flatMap(({ AccountId, Name }) => [Name, AccountId]) ?? [];
+  }
+
+  #unknown(what: string, name: string, known: readonly string[]): Failure {
+    const hint = didYouMean(name, known);
+    const stopped =
+      this.#server === undefined && hint === ''
+        ? ' To name an account or a custodian, start the server and set LOCKHOLM_DATA, or use the account’s id.'
+        : '';
+    return new Failure(`There is no ${what} ${JSON.stringify(name)}${hint}.${stopped}`, EXIT_USAGE);
+  }
+}

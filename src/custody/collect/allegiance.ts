@@ -1,0 +1,121 @@
+/**
+ * Applies the declared set-up to the parties of one subject: who is the owner's, and who is under which law. It runs
+ * after all other collectors, so that it covers the placeholders that they add.
+ *
+ * Only a declaration narrows a party's laws. A party inherits those of the operator or the owner only if it is known to
+ * work for them. Custodians, the holders of seal slots and parties of unknown owner stay under every law until they get
+ * one of their own.
+ */
+
+import type { Account } from '../../platform/auth/accounts.ts';
+import { assumed, recorded, withBasis } from '../basis.ts';
+import { type Fact, type FactOf, type FactWithoutBasis, factsOfKind, OPERATOR, TENANT } from '../facts.ts';
+import { accountAliases, OWNER } from './names.ts';
+import { machinesOf } from './nodes.ts';
+import type { People } from './people.ts';
+import type { Machine } from './sources.ts';
+
+export interface Owners {
+  /** The accounts of the subject and of its keys. */
+  readonly accounts: readonly Pick<Account, 'id' | 'name' | 'laws'>[];
+  /** The parties that stand for them. */
+  readonly tenants: readonly string[];
+}
+
+interface Context {
+  readonly people: People;
+  readonly machine: Machine;
+}
+
+export function withSetUp(given: readonly Fact[], context: Context, owners: Owners): readonly Fact[] {
+  const { people } = context;
+  const isNamed = ({ id, name }: Owners['accounts'][number]) =>
+    people.each('selfhosted').find(({ account }) => accountAliases(id, name).includes(account));
+  const selfHosted = owners.accounts.every(isNamed) ? owners.accounts.map(isNamed)[0] : undefined;
+  const facts = withOwnerAsTenant(given, people, owners).filter(({ fact }) => fact !== 'selfhosted');
+  const hosted = selfHosted || people.each('law').length > 0 ? hostingFacts(facts, context) : [];
+  const all = [...(selfHosted ? runByOwner(facts, context, owners, selfHosted) : facts), ...hosted];
+  return withInheritedLaws(all, people, owners);
+}
+
+/** An account that is declared as an outsider is the tenant itself where it owns the subject. */
+function withOwnerAsTenant(facts: readonly Fact[], people: People, owners: Owners): readonly Fact[] {
+  const [[account, ...others], [tenant]] = [owners.accounts, owners.tenants];
+  const aliases = account && others.length === 0 ? accountAliases(account.id, account.name) : [];
+  const own = people.each('party').find(({ party, kind }) => kind === 'other-account' && aliases.includes(party));
+  if (own === undefined || tenant === undefined) return facts;
+  return facts.flatMap((fact) => {
+    if (!('party' in fact) || fact.party !== own.party) return fact;
+    return fact.fact === 'party' ? [] : { ...fact, party: tenant };
+  });
+}
+
+/** "We run this server": the operator's people are the owner's, and the owner is root on its machines. */
+function runByOwner(
+  facts: readonly Fact[],
+  { people, machine }: Context,
+  { tenants }: Owners,
+  declaration: FactOf<'selfhosted'>,
+): readonly Fact[] {
+  const isOwn = ({ party, kind, owner }: FactOf<'party'>) =>
+    owner === OPERATOR && (kind === 'approver' || people.operators.includes(party));
+  const roots = machinesOf(machine).flatMap(({ host }) =>
+    tenants.map((party): FactWithoutBasis => ({ fact: 'root', party, host })),
+  );
+  return [
+    ...facts.map((fact) => (fact.fact === 'party' && isOwn(fact) ? { ...fact, owner: TENANT } : fact)),
+    declaration,
+    ...withBasis(declaration.basis, ...roots),
+  ];
+}
+
+/**
+ * Supposes a hosting company for each machine that has none declared, except a tenant's own machine for HSMs. While no
+ * law is declared this is not needed, because the operator is under every law and can do as much.
+ */
+function hostingFacts(facts: readonly Fact[], { people, machine }: Context): readonly Fact[] {
+  const kind = 'host-provider';
+  const yours = factsOfKind(facts, 'party').flatMap(({ party, owner }) => (owner === TENANT ? party : []));
+  const known = [
+    ...factsOfKind(facts, 'provider'),
+    ...factsOfKind(facts, 'root').filter(
+      ({ party, host }) => yours.includes(party) && machinesOf(machine).every((each) => each.host !== host),
+    ),
+  ];
+  const open = new Set(factsOfKind(facts, 'proc').flatMap(({ host }) => host ?? [])).difference(
+    new Set(known.map(({ host }) => host)),
+  );
+  if (open.size === 0) return [];
+  // A hosting company that is declared without any machine may have these.
+  const untied = people.of(kind).filter((name) => known.every(({ party }) => party !== name));
+  const parties = untied.length > 0 ? untied : [kind];
+  return withBasis(
+    assumed('nobody declared whose machine this is, so it counts as rented'),
+    ...(parties.includes(kind) ? [{ fact: 'party', party: kind, kind, owner: kind } as const] : []),
+    ...[...open].flatMap((host) => parties.map((party) => ({ fact: 'provider', party, host }) as const)),
+  );
+}
+
+/** Replaces the laws of the groups `operator` and `owner` with those of their members. */
+function withInheritedLaws(facts: readonly Fact[], people: People, owners: Owners): readonly Fact[] {
+  const laws = Map.groupBy(factsOfKind(facts, 'law'), ({ party }) => party);
+  const ofGroup = (name: string) => laws.get(name) ?? [];
+  const ofAccounts = owners.accounts.map(({ laws: own = [] }) => [
+    ...ofGroup(OWNER),
+    ...own.map((law) => ({ law, basis: recorded('store') })),
+  ]);
+  const yours = ofAccounts.every((each) => each.length > 0) ? ofAccounts.flat() : [];
+  const ofTenants = [...yours, ...(owners.accounts.length === 1 ? owners.tenants.flatMap(ofGroup) : [])];
+  const inheritedBy = ({ party, kind, owner }: FactOf<'party'>) => {
+    if (owners.tenants.includes(party)) return yours;
+    if (laws.has(party) || kind === 'approver' || people.isUnnamed(party)) return [];
+    const isOperators = people.operators.includes(party) && (owner === OPERATOR || owner === TENANT);
+    return [...(isOperators ? ofGroup(OPERATOR) : []), ...(owner === TENANT ? ofTenants : [])];
+  };
+  return [
+    ...facts.filter((fact) => fact.fact !== 'law' || (fact.party !== OPERATOR && fact.party !== OWNER)),
+    ...factsOfKind(facts, 'party').flatMap((fact) =>
+      inheritedBy(fact).map(({ law, basis }): Fact => ({ fact: 'law', party: fact.party, law, basis })),
+    ),
+  ];
+}

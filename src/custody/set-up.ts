@@ -1,0 +1,112 @@
+/** The set-up of a server as one account sees it: who runs it, on whose machine, and under which laws. */
+
+import type { AccountId } from '../core/ids.ts';
+import { type Law, parseLaw } from '../core/laws.ts';
+import { getAccount } from '../platform/auth/accounts.ts';
+import { toIsoTime } from './basis.ts';
+import { declaredFacts, THIS } from './collect/declared.ts';
+import { accountAliases, OWNER } from './collect/names.ts';
+import { machinesOf } from './collect/nodes.ts';
+import { People } from './collect/people.ts';
+import type { Sources } from './collect/sources.ts';
+import type { Declared } from './declarations.ts';
+import { OPERATOR, TENANT } from './facts.ts';
+
+/** In every list of laws here, an empty one means that none is declared, so that all laws count. */
+export interface Company {
+  readonly name: string;
+  readonly laws: readonly Law[];
+}
+
+export interface SetUp {
+  readonly runBy: 'you' | 'provider';
+  readonly operatorLaws: readonly Law[];
+  /** The hosting company. `own` means that the machine belongs to those who run the server. */
+  readonly machine: Company | 'own' | 'undeclared';
+  /** The provider of the bucket that has the content of objects. */
+  readonly storage?: Company;
+  readonly yourLaws: readonly Law[];
+}
+
+/** Returns the declared set-up. If several companies share a role, they appear as one with all their laws. */
+export async function setUpOf(sources: Sources, account: AccountId): Promise<SetUp> {
+  const { people, aliases, recorded, hosts } = await read(sources, account);
+  const lawsOf = (parties: readonly string[]) =>
+    people.each('law').flatMap(({ party, law }) => (parties.includes(party) ? (parseLaw(law) ?? []) : []));
+  const lawsOfAll = (parties: readonly string[]) =>
+    parties.every((party) => lawsOf([party]).length > 0) ? [...new Set(lawsOf(parties))] : [];
+  const company = (parties: readonly string[]) => ({ name: parties.join(' and '), laws: lawsOfAll(parties) });
+  const providers = people.each('provider').flatMap(({ party, host }) => (hosts.has(host) ? party : []));
+  const companies = [...new Set(providers)].filter((party) => !people.of('root').includes(party));
+  const ofOperator = lawsOfAll([OPERATOR]);
+  return {
+    runBy: people.each('selfhosted').some((fact) => aliases.includes(fact.account)) ? 'you' : 'provider',
+    operatorLaws: ofOperator.length > 0 ? ofOperator : lawsOfAll(people.serversUser),
+    machine: companies.length > 0 ? company(companies) : providers.length > 0 ? 'own' : 'undeclared',
+    ...(people.isDeclared('bucket-provider') && { storage: company(people.of('bucket-provider')) }),
+    yourLaws: [...new Set([...recorded, ...lawsOf([OWNER, TENANT, ...aliases])])],
+  };
+}
+
+/** Returns the sources of a server that has always had this set-up. Declarations about other things still apply. */
+export async function supposeSetUp<S extends Sources>(
+  sources: S,
+  account: AccountId,
+  setUp: SetUp,
+): Promise<S> {
+  const { people, aliases, hosts, machine } = await read(sources, account);
+  const ownedBy = (owner: string) =>
+    people.each('party').flatMap((fact) => (fact.owner === owner ? fact.party : []));
+  const withNewLaw = [OPERATOR, OWNER, TENANT, ...aliases, ...ownedBy(TENANT), ...people.operators];
+  const isOfServer = ({ fact, about }: Declared) => fact === 'provider' && hosts.has(about.host ?? '');
+  const others = sources.declared.filter((each) => !isOfServer(each));
+  const hasPower = (name: string) =>
+    others.some(({ fact, about }) => about.party === name && fact !== 'party' && fact !== 'law');
+  const replaced = [...people.of('host-provider'), ...(setUp.storage ? people.of('bucket-provider') : [])];
+  const kept = others.filter(
+    ({ fact, about: { party = '' } }) =>
+      fact !== 'selfhosted' &&
+      !(fact === 'law' && withNewLaw.includes(party)) &&
+      !(replaced.includes(party) && !hasPower(party)),
+  );
+  const by = { declaredBy: 'the question', declaredAt: toIsoTime(sources.now()) };
+  const supposed = factsOf(setUp, account, people).map(({ fact, ...about }) => ({ fact, about, ...by }));
+  const declared = [...kept, ...supposed];
+  const history = [{ from: 0, event: '', facts: declared, host: machine.host, user: machine.user }];
+  return {
+    ...sources,
+    declared,
+    declarations: async () => history,
+    declarationsEntries: () => [],
+    supposedLaws: setUp.yourLaws,
+  };
+}
+
+type Item = { readonly fact: string } & Declared['about'];
+
+function factsOf(setUp: SetUp, account: AccountId, people: People): readonly Item[] {
+  const { runBy, operatorLaws, machine, storage } = setUp;
+  const under = (party: string, laws: readonly Law[]) => laws.map((law) => ({ fact: 'law', party, law }));
+  const company = ({ name, laws }: Company, kind: string) => [
+    { fact: 'party', party: name, kind, owner: name },
+    ...under(name, laws),
+  ];
+  const providers = machine === 'own' ? people.of('root') : machine === 'undeclared' ? [] : [machine.name];
+  return [
+    ...(runBy === 'you' ? [{ fact: 'selfhosted', account }] : under(OPERATOR, operatorLaws)),
+    ...(typeof machine === 'object' ? company(machine, 'host-provider') : []),
+    ...providers.map((party) => ({ fact: 'provider', party, host: THIS })),
+    ...(storage ? company(storage, 'bucket-provider') : []),
+  ];
+}
+
+async function read(sources: Sources, id: AccountId) {
+  const [account, machine] = await Promise.all([getAccount(sources.rows, id), sources.machine()]);
+  return {
+    machine,
+    people: new People(declaredFacts(sources.declared)),
+    aliases: accountAliases(id, account?.name),
+    recorded: sources.supposedLaws ?? account?.laws ?? [],
+    hosts: new Set([THIS, ...machinesOf(machine).map(({ host }) => host)]),
+  };
+}
