@@ -3,7 +3,15 @@
  * the rules get complete input and the reader can see what was assumed.
  */
 import { assumed, withBasis } from './basis.ts';
-import { CLEAR, type Fact, type Facts, type FactWithoutBasis, factsOfKind, OPERATOR, TENANT } from './facts.ts';
+import {
+  CLEAR,
+  type Fact,
+  type Facts,
+  type FactWithoutBasis,
+  factsOfKind,
+  OPERATOR,
+  TENANT,
+} from './facts.ts';
 
 /** The default host of processes and places. */
 const OPERATORS_HOST = "operator's host";

@@ -1,6 +1,6 @@
 /** Why an answer is "Not known", and the one fact or step that would settle it. */
 
-import { OBJECT_KEY } from './collect/names.ts';
+import { ANYBODY, OBJECT_KEY, UNENCRYPTED } from './collect/names.ts';
 import type { FactOf } from './facts.ts';
 import { exposuresToFormerParties } from './former-parties.ts';
 import type { Judged } from './judge.ts';
@@ -12,28 +12,42 @@ export type Doubt = Pick<FactOf<'unproven'>, 'because' | 'settle'>;
 export const NEW_DATA = 'Use a new key and bucket for new data, because what was read stays read.';
 export const ASK_OPERATOR = 'Ask the operator, whose report covers all accounts.';
 
-/** Returns the first doubt about a coalition. It has one whenever a verdict of that coalition is `not known`. */
-export function doubtOf({ world, materials }: Judged, parties: readonly string[]): Doubt | undefined {
+/**
+ * Returns the first doubt about a coalition, with the party that it concerns, which may be `anybody`. There is one
+ * whenever a verdict of that coalition is `not known`.
+ */
+export function doubtOf(
+  { world, materials }: Judged,
+  parties: readonly string[],
+): (Doubt & { readonly party: string }) | undefined {
   if (materials.length === 0)
-    return { because: 'may have a key that this report cannot see', settle: ASK_OPERATOR };
+    return { party: ANYBODY, because: 'may have a key that this report cannot see', settle: ASK_OPERATOR };
   const unproven = doubtAbout(world, parties);
-  if (unproven !== undefined) return { because: unproven.because, settle: unproven.settle };
+  if (unproven !== undefined) return unproven;
   if (materials.some((material) => hasUnknownOrigin(world, material)))
     return {
+      party: ANYBODY,
       because: 'may have a copy of the key, which has been outside this server',
       settle: 'Have the operator declare who holds the only other copy (the fact sole), or use a new key.',
     };
   const kept = exposuresToFormerParties((name) => world.each(name)).filter(({ party }) =>
     parties.includes(party),
   );
-  if (kept.length === 0) return undefined;
-  return kept.every(({ material }) => material === OBJECT_KEY)
-    ? {
-        because: 'may have kept the keys of single objects, which a change of KMS key does not replace',
-        settle: 'Upload the objects again, so that they get new keys, and erase the earlier copies.',
-      }
-    : {
-        because: 'once had access to the server, and may have kept keys',
-        settle: 'Rotate the seal, replace the access keys, and encrypt the data again under a new key.',
-      };
+  const worst = kept.find(({ material }) => material !== OBJECT_KEY) ?? kept[0];
+  return worst && { party: worst.party, ...(keptDoubts[worst.material] ?? KEPT_KEYS) };
 }
+
+const KEPT_KEYS: Doubt = {
+  because: 'once had access to the server, and may have kept keys',
+  settle: 'Rotate the seal, replace the access keys, and encrypt the data again under a new key.',
+};
+const keptDoubts: Readonly<Record<string, Doubt>> = {
+  [OBJECT_KEY]: {
+    because: 'may have kept the keys of single objects, which a change of KMS key does not replace',
+    settle: 'Upload the objects again, so that they get new keys, and erase the earlier copies.',
+  },
+  [UNENCRYPTED]: {
+    because: 'could once read this content, which was stored unencrypted',
+    settle: 'Use a new encrypted volume for new data, because what was read stays read.',
+  },
+};

@@ -23,8 +23,6 @@ export interface SetUp {
   readonly operatorLaws: readonly Law[];
   /** The hosting company. `own` means that the machine belongs to those who run the server. */
   readonly machine: Company | 'own' | 'undeclared';
-  /** The provider of the bucket that has the content of objects. */
-  readonly storage?: Company;
   readonly yourLaws: readonly Law[];
 }
 
@@ -43,7 +41,6 @@ export async function setUpOf(sources: Sources, account: AccountId): Promise<Set
     runBy: people.each('selfhosted').some((fact) => aliases.includes(fact.account)) ? 'you' : 'provider',
     operatorLaws: ofOperator.length > 0 ? ofOperator : lawsOfAll(people.serversUser),
     machine: companies.length > 0 ? company(companies) : providers.length > 0 ? 'own' : 'undeclared',
-    ...(people.isDeclared('bucket-provider') && { storage: company(people.of('bucket-provider')) }),
     yourLaws: [...new Set([...recorded, ...lawsOf([OWNER, TENANT, ...aliases])])],
   };
 }
@@ -62,7 +59,7 @@ export async function supposeSetUp<S extends Sources>(
   const others = sources.declared.filter((each) => !isOfServer(each));
   const hasPower = (name: string) =>
     others.some(({ fact, about }) => about.party === name && fact !== 'party' && fact !== 'law');
-  const replaced = [...people.of('host-provider'), ...(setUp.storage ? people.of('bucket-provider') : [])];
+  const replaced = people.of('host-provider');
   const kept = others.filter(
     ({ fact, about: { party = '' } }) =>
       fact !== 'selfhosted' &&
@@ -85,18 +82,17 @@ export async function supposeSetUp<S extends Sources>(
 type Item = { readonly fact: string } & Declared['about'];
 
 function factsOf(setUp: SetUp, account: AccountId, people: People): readonly Item[] {
-  const { runBy, operatorLaws, machine, storage } = setUp;
+  const { runBy, operatorLaws, machine } = setUp;
   const under = (party: string, laws: readonly Law[]) => laws.map((law) => ({ fact: 'law', party, law }));
-  const company = ({ name, laws }: Company, kind: string) => [
-    { fact: 'party', party: name, kind, owner: name },
+  const company = ({ name, laws }: Company) => [
+    { fact: 'party', party: name, kind: 'host-provider', owner: name },
     ...under(name, laws),
   ];
   const providers = machine === 'own' ? people.of('root') : machine === 'undeclared' ? [] : [machine.name];
   return [
     ...(runBy === 'you' ? [{ fact: 'selfhosted', account }] : under(OPERATOR, operatorLaws)),
-    ...(typeof machine === 'object' ? company(machine, 'host-provider') : []),
+    ...(typeof machine === 'object' ? company(machine) : []),
     ...providers.map((party) => ({ fact: 'provider', party, host: THIS })),
-    ...(storage ? company(storage, 'bucket-provider') : []),
   ];
 }
 

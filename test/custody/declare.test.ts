@@ -35,7 +35,11 @@ function terminal(answers: readonly string[]) {
 
 test('asks for the hosting provider, the administrators, the location of the seal and the jurisdiction', async () => {
   const config = join(folder.path, 'asked.yaml');
-  await declare({ ...none, config }, {}, terminal(['000000000000', 'Acme', 'Bob, Cem', 'here', 'USA', 'EU, Switzerland', '']));
+  await declare(
+    { ...none, config },
+    {},
+    terminal(['000000000000', 'Acme', 'Bob, Cem', 'here', 'USA', 'EU, Switzerland', '']),
+  );
   const facts = factsIn(config);
   for (const wanted of [
     ['party', 'Acme', 'host-provider', 'Acme'],
@@ -90,7 +94,10 @@ test('a new law for the operator replaces the one that an earlier version wrote 
   const config = join(folder.path, 'earlier.yaml');
   const by = { 'declared-by': 'Eve', 'declared-at': '2026-11-24' };
   const people = ['staff', 'service-account', 'keeper', 'root'];
-  await writeFile(config, JSON.stringify({ facts: people.map((party) => ({ fact: 'law', party, law: 'DE', ...by })) }));
+  await writeFile(
+    config,
+    JSON.stringify({ facts: people.map((party) => ({ fact: 'law', party, law: 'DE', ...by })) }),
+  );
   await declare({ ...none, config, law: ['operator=us'] }, {});
   assert.deepEqual(factsIn(config), [['law', 'operator', 'US']]);
 });

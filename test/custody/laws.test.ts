@@ -14,7 +14,8 @@ test('each of the 249 countries and territories, the EU and the EEA is found by 
 
 test('aliases name one law, and other regions none', () => {
   for (const name of ['USA', 'us', 'U.S.', 'the United States']) assert.equal(parseLaw(name), 'US');
-  for (const name of ['UN', 'ZZ', 'Bavaria', 'Germny', '', 'constructor']) assert.equal(parseLaw(name), undefined);
+  for (const name of ['UN', 'ZZ', 'Bavaria', 'Germny', '', 'constructor'])
+    assert.equal(parseLaw(name), undefined);
 });
 
 test('two laws overlap if either contains the other', () => {
@@ -23,6 +24,7 @@ test('two laws overlap if either contains the other', () => {
     assert.equal(lawsOverlap(law(one), law(other)), lawsOverlap(law(other), law(one)));
     return lawsOverlap(law(one), law(other));
   };
-  for (const pair of ['DE DE', 'DE EU', 'DE EEA', 'NO EEA', 'EU EEA', 'PR US', 'RE EU']) assert.ok(overlaps(pair), pair);
+  for (const pair of ['DE DE', 'DE EU', 'DE EEA', 'NO EEA', 'EU EEA', 'PR US', 'RE EU'])
+    assert.ok(overlaps(pair), pair);
   for (const pair of ['DE FR', 'NO EU', 'CH EEA', 'GB EU', 'US EU']) assert.ok(!overlaps(pair), pair);
 });

@@ -38,10 +38,11 @@ const DEFAULT_FILE = 'lockholm.yaml';
 export function registerDeclare(custody: Command): void {
   custody
     .command('declare')
-    .description(
-      'declare who runs the server, on whose machine, and under which laws',
+    .description('declare who runs the server, on whose machine, and under which laws')
+    .option(
+      '--self-hosted <accounts>',
+      `the accounts whose owners run this server themselves, separated by commas; or ${NOBODY}`,
     )
-    .option('--self-hosted <accounts>', `the accounts whose owners run this server themselves, separated by commas; or ${NOBODY}`)
     .option('--provider <name>', `who rents the machine out; ${NOBODY} if it is your own`)
     .option('--root <names>', 'who administers the machine, separated by commas')
     .option('--seal <name>', `who took the seal out of the machine; ${IN_MACHINE} if it stays there`)
@@ -89,7 +90,7 @@ export async function declare(
   if (provider) save(providerReplacement(provider, host, administrators(file.facts, host)));
   const keeper = answers.seal?.trim();
   if (keeper) save(sealKeeperReplacement(keeper, today));
-  for (const [name, laws] of answers.law.map(lawOf)) 
+  for (const [name, laws] of answers.law.map(lawOf))
     save(lawReplacement(known.party(name, file.facts), laws, file.facts));
   await file.write();
   if (options.json) printJson(file.facts);

@@ -57,7 +57,11 @@ export const selfHostedReplacement = (accounts: readonly string[]): Replacement 
  * Declares the laws of a party or group. A member's own law overrides that of its group. Earlier versions wrote a
  * group's law for each member, so if all members have the same laws, those are replaced too.
  */
-export function lawReplacement(name: string, laws: readonly Law[], facts: readonly DeclaredItem[]): Replacement {
+export function lawReplacement(
+  name: string,
+  laws: readonly Law[],
+  facts: readonly DeclaredItem[],
+): Replacement {
   const members = membersOf(name, facts);
   const isOneAnswer = new Set(members.map((member) => lawsOf(member, facts).join())).size === 1;
   return {

@@ -32,7 +32,9 @@ export class DeclaredNames {
     ]);
     const custodians = JSON.parse(described?.Custodians ?? 'null') as Custodians | null;
     const people = custodians?.rules.people ?? [];
-    return new DeclaredNames(listed && { accounts: listed.Accounts, custodians: people.map(({ name }) => name) });
+    return new DeclaredNames(
+      listed && { accounts: listed.Accounts, custodians: people.map(({ name }) => name) },
+    );
   }
 
   /** Returns the id of the account with this id or name. Throws Failure if there is none. */
@@ -47,7 +49,12 @@ export class DeclaredNames {
   /** Returns the name if it is that of a party or group. Throws Failure otherwise. */
   party(name: string, facts: readonly DeclaredItem[]): string {
     const declared = facts.flatMap(({ party }) => party ?? []);
-    const known = [...builtInParties, ...declared, ...(this.#server?.custodians ?? []), ...this.#accountNames];
+    const known = [
+      ...builtInParties,
+      ...declared,
+      ...(this.#server?.custodians ?? []),
+      ...this.#accountNames,
+    ];
     if (known.includes(name) || (this.#server === undefined && parseAccountId(name))) return name;
     throw this.#unknown('party', name, known);
   }

@@ -207,6 +207,12 @@ export interface ExplainCustodyResponse {
   readonly FromNextStart?: readonly Path[] | undefined;
 }
 
+export type GetAccountLawRequest = Readonly<Record<string, never>>;
+
+export interface AccountLaws {
+  readonly Laws: readonly string[];
+}
+
 export interface GetCheckpointRequest {
   readonly Nonce?: string | undefined;
   readonly Fresh?: boolean | undefined;
@@ -430,6 +436,8 @@ export interface ListOrdersResponse {
   readonly Orders: readonly Order[];
   readonly NextToken?: string | undefined;
 }
+
+export type PutAccountLawRequest = AccountLaws;
 
 export interface PutRootRecipientRequest {
   readonly Recipient?: string | undefined;
@@ -735,11 +743,15 @@ const explainCustodyResponse: StructureShape = {
   required: ['Subject', 'Stopped', 'Cell', 'Answer', 'InFull', 'Paths'],
 };
 
-const nonce: Shape = { type: 'string', min: 1, max: 64 };
+const lawName: Shape = { type: 'string', min: 1, max: 64 };
+
+const lawNames: Shape = { type: 'list', member: lawName, max: 8 };
+
+const accountLaws: StructureShape = { type: 'structure', members: { Laws: lawNames }, required: ['Laws'] };
 
 const getCheckpointRequest: StructureShape = {
   type: 'structure',
-  members: { Nonce: nonce, Fresh: flag },
+  members: { Nonce: lawName, Fresh: flag },
   required: [],
 };
 
@@ -1124,6 +1136,11 @@ export const operations = {
     explainCustodyRequest,
     explainCustodyResponse,
   ),
+  GetAccountLaw: op<GetAccountLawRequest, AccountLaws>(
+    'GetAccountLaw',
+    compareEncryptionRequest,
+    accountLaws,
+  ),
   GetCheckpoint: op<GetCheckpointRequest, GetCheckpointResponse>(
     'GetCheckpoint',
     getCheckpointRequest,
@@ -1175,6 +1192,7 @@ export const operations = {
     listOperatorActionsRequest,
     listOrdersResponse,
   ),
+  PutAccountLaw: op<PutAccountLawRequest, AccountLaws>('PutAccountLaw', accountLaws, accountLaws),
   PutRootRecipient: op<PutRootRecipientRequest, void>('PutRootRecipient', putRootRecipientRequest, null),
   RedeemSignInLink: op<GetCustodianRulesRequest, RedeemSignInLinkResponse>(
     'RedeemSignInLink',

@@ -42,7 +42,9 @@ export function withSetUp(given: readonly Fact[], context: Context, owners: Owne
 function withOwnerAsTenant(facts: readonly Fact[], people: People, owners: Owners): readonly Fact[] {
   const [[account, ...others], [tenant]] = [owners.accounts, owners.tenants];
   const aliases = account && others.length === 0 ? accountAliases(account.id, account.name) : [];
-  const own = people.each('party').find(({ party, kind }) => kind === 'other-account' && aliases.includes(party));
+  const own = people
+    .each('party')
+    .find(({ party, kind }) => kind === 'other-account' && aliases.includes(party));
   if (own === undefined || tenant === undefined) return facts;
   return facts.flatMap((fact) => {
     if (!('party' in fact) || fact.party !== own.party) return fact;

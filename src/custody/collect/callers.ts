@@ -372,7 +372,12 @@ export class Callers {
     return candidates.flatMap(({ party }) =>
       tied.has(party)
         ? []
-        : withBasis(assumed('nobody declared what this party has'), { fact: 'unproven', party, because, settle }),
+        : withBasis(assumed('nobody declared what this party has'), {
+            fact: 'unproven',
+            party,
+            because,
+            settle,
+          }),
     );
   }
 }

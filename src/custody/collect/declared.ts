@@ -4,7 +4,7 @@ import { didYouMean } from '../../core/did-you-mean.ts';
 import { parseLaw, unknownLaw } from '../../core/laws.ts';
 import type { Declared } from '../declarations.ts';
 import { partiesIn } from '../defaults.ts';
-import { type Fact, type FactName, factText, OPERATOR, vocabulary } from '../facts.ts';
+import { type Fact, type FactName, factText, OPERATOR, TENANT, vocabulary } from '../facts.ts';
 import { builtInParties, DATA_FOLDER, DATABASE, FRONT, type Names, OWNER, SEAL } from './names.ts';
 import type { Machine } from './sources.ts';
 
@@ -104,7 +104,9 @@ export function checkDeclarations(given: readonly Fact[], known: KnownNames): Ch
 
 /** An account's id and name are one party, which gets the first of them that a declaration uses. */
 function withOneNameForAccounts(declared: readonly Fact[], { accounts }: KnownNames): readonly Fact[] {
-  const used = declared.flatMap((fact) => ('party' in fact && !builtInParties.includes(fact.party) ? fact.party : []));
+  const used = declared.flatMap((fact) =>
+    'party' in fact && !builtInParties.includes(fact.party) ? fact.party : [],
+  );
   const first = new Map<string, string>();
   for (const aliases of accounts) {
     const names = used.filter((name) => aliases.includes(name));
@@ -113,7 +115,9 @@ function withOneNameForAccounts(declared: readonly Fact[], { accounts }: KnownNa
   return declared.map((fact) => {
     if (!('party' in fact)) return fact;
     const party = first.get(fact.party) ?? fact.party;
-    return fact.fact === 'party' && fact.owner === fact.party ? { ...fact, party, owner: party } : { ...fact, party };
+    return fact.fact === 'party' && fact.owner === fact.party
+      ? { ...fact, party, owner: party }
+      : { ...fact, party };
   });
 }
 

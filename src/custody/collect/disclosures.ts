@@ -38,7 +38,12 @@ export async function disclosureFacts(rows: Rows, question: Question) {
         order: order.id,
       });
   for await (const order of ordersOn(rows, relatedNames(question)))
-    facts.push(...authorityFacts(order), { fact: 'unproven', party: partyOf(order), because: doubt, settle: NEW_DATA });
+    facts.push(...authorityFacts(order), {
+      fact: 'unproven',
+      party: partyOf(order),
+      because: doubt,
+      settle: NEW_DATA,
+    });
   return withBasis(recorded('store'), ...facts);
 }
 

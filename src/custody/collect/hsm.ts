@@ -70,13 +70,13 @@ export function hsmFacts(given: HsmContext, holding: ClusterWithMaterial): reado
       material: holding.material.id,
       answer: 'no',
     }),
-    ...(key.name === undefined && !key.isSupposed
-      ? []
-      : withBasis(enforced('the front, which relays the calls of KMS to the HSMs', context.machine.host), {
+    ...(cluster.store?.isConnected || cluster.store?.canConnect
+      ? withBasis(enforced('the front, which relays the calls of KMS to the HSMs', context.machine.host), {
           fact: 'passes',
           process: FRONT,
-          key: key.nameInFacts,
-        })),
+          key: holding.key.nameInFacts,
+        })
+      : []),
     ...cluster.members.flatMap((member) => memberFacts(context, holding, member)),
     ...cluster.backups.flatMap((backup) => backupOf(context, holding, backup)),
     ...(cluster.sharing ?? []).flatMap((sharing) => sharingFacts(context, holding, sharing)),

@@ -34,7 +34,14 @@ interface Inventory {
 }
 
 /** Lists the hosts, users, processes, places and secrets against which declarations are checked. */
-export function collectKnownNames({ machine, backups, domainKeys, accounts, custodians, hsms }: Inventory): KnownNames {
+export function collectKnownNames({
+  machine,
+  backups,
+  domainKeys,
+  accounts,
+  custodians,
+  hsms,
+}: Inventory): KnownNames {
   const { host, user, nodes, volumeMachines = [] } = machine;
   const database = nodes === undefined ? [] : [DATABASE];
   const hasSeal = machinesOf(machine).some(({ seal }) => seal.isThere);

@@ -44,7 +44,9 @@ export class People {
   /** Every party that a declaration describes, or gives something to, other than a placeholder. */
   get named(): readonly string[] {
     const isPlaceholder = (name: string) => partyKinds.some((kind) => kind === name) && !this.owner(name);
-    this.#named ??= partiesIn(this.#declared.filter(({ fact }) => fact !== 'law' && fact !== 'confined')).filter((name) => !isPlaceholder(name));
+    this.#named ??= partiesIn(
+      this.#declared.filter(({ fact }) => fact !== 'law' && fact !== 'confined'),
+    ).filter((name) => !isPlaceholder(name));
     return this.#named;
   }
 
@@ -64,7 +66,9 @@ export class People {
 
   /** The parties that are known to work for the operator, including the placeholders of its roles. */
   get operators(): readonly string[] {
-    const declared = this.each('party').filter(({ party, owner }) => owner === OPERATOR && !this.isUnnamed(party));
+    const declared = this.each('party').filter(
+      ({ party, owner }) => owner === OPERATOR && !this.isUnnamed(party),
+    );
     return [...declared.map(({ party }) => party), ...SERVER_ROLES.filter((kind) => !this.isDeclared(kind))];
   }
 

@@ -66,7 +66,12 @@ function visibleParties(
     )
     .map(({ party }) => party);
   const shown = new Set([
-    ...[...builtInParties, ...accountAliases(viewer.id, viewer.name), ...(viewer.custodians ?? []), ...byOwner],
+    ...[
+      ...builtInParties,
+      ...accountAliases(viewer.id, viewer.name),
+      ...(viewer.custodians ?? []),
+      ...byOwner,
+    ],
     ...(viewer.others.has(own) ? [] : [own]),
     ...withPower(concerning),
   ]);
