@@ -66,6 +66,7 @@ test("the row of an authority has a hint until each party's jurisdiction is decl
   const declared = parties.map((party) =>
     declare('law', { party, law: ['tenant', 'root-credential'].includes(party) ? 'DE' : 'US' }),
   );
+  declared.push(declare('provider', { party: 'root', host: 'this' }));
   const rows = (await asked(arn, { declared })).report.subjects[0]?.rows ?? [];
   const authorities = rows.filter(({ actor }) => actor.kind === 'authority');
   assert.deepEqual(

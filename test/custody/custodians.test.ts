@@ -55,6 +55,7 @@ test('staff who were confined only later may have kept the key', async () => {
 test('an authority over staff can compel a quorum, unless the custodians are under another law', async () => {
   const declared = [
     ...commandOnly,
+    declare('provider', { party: 'root', host: HOST }),
     declare('law', { party: 'staff', law: 'US' }),
     ...['root', 'service-account', 'keeper', 'build', 'tenant'].map((party) =>
       declare('law', { party, law: 'CH' }),
@@ -65,10 +66,7 @@ test('an authority over staff can compel a quorum, unless the custodians are und
       ({ actor }) => actor.id === 'authority:US',
     )?.cells.U.answer;
   assert.equal(await useBy({ declared }), 'alone');
-  const abroad = names.flatMap((party) => [
-    declare('party', { party, kind: 'approver', owner: 'operator' }),
-    declare('law', { party, law: 'CH' }),
-  ]);
+  const abroad = names.map((party) => declare('law', { party, law: 'CH' }));
   assert.equal(await useBy({ declared: [...declared, ...abroad] }), 'needs');
 });
 

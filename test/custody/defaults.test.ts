@@ -47,9 +47,9 @@ test('a party without a declared jurisdiction falls under all of them', () => {
     basis: { basis: 'declared', by: 'counsel', at: '2026-11-01' },
   });
   const one = { ...facts, facts: [...facts.facts, law('tenant', 'de')] };
-  assert.equal(cell(one, 'authority:de M'), 'alone');
+  assert.equal(cell(one, 'authority:DE M'), 'alone');
   const root = { ...one, facts: [...one.facts, law('root', 'us'), law('service-account', 'us')] };
-  assert.notEqual(cell(root, 'authority:de M'), 'alone');
+  assert.notEqual(cell(root, 'authority:DE M'), 'alone');
 });
 
 test('a process without a declared user shares its user with every account', () => {

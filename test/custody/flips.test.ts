@@ -158,7 +158,7 @@ const flips: readonly (readonly [name: string, before: Facts, after: Facts, expe
     'law',
     operatorsLaw,
     also(operatorsLaw, law('root', 'de')),
-    { 'authority:de M': ['O.', 'alone'], 'authority:de P': ['O.', 'alone'] },
+    { 'authority:DE M': ['O.', 'alone'], 'authority:DE P': ['O.', 'alone'] },
   ],
   [
     'sealed memory',

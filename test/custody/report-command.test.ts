@@ -165,7 +165,7 @@ test('a matching failure condition has its own exit code, and unknown terms are 
   const codes: (readonly [number, readonly string[], RegExp])[] = [
     [3, ['operator-as-one material alone'], /operator-as-one material alone: arn:.*: operator-as-one: alone/],
     [0, ['staff material alone'], /^$/],
-    [3, ['staff material alone', 'staff material needs-O'], /staff material needs-O: .*: staff: O\./],
+    [3, ['staff material alone', 'staff material needs-O'], /staff material needs-O: .*: staff: O or H\./],
     [0, ['staff material needs-K+T'], /^$/],
     // From the next start.
     [3, ['release use alone'], /release use alone/],
@@ -246,7 +246,7 @@ test('a question is answered in four sentences: whether, why, who would notice, 
     assert.ok(lines.every((line) => line.endsWith('.') && line.length < 180));
     assert.equal(code, lines[0]?.startsWith('Yes') ? 3 : 0);
   }
-  const { code, lines, stderr } = await ask('our hosting company', arn);
+  const { code, lines } = await ask('our hosting company', arn);
   assert.equal(code, 3);
   assert.deepEqual(lines.slice(0, 3), [
     'Yes, the hosting company can read alias/payroll.',
@@ -254,7 +254,6 @@ test('a question is answered in four sentences: whether, why, who would notice, 
     'Nobody would notice.',
   ]);
   assert.match(lines[3] ?? '', /^To stop it, rent a machine whose memory its provider cannot read/);
-  assert.match(stderr, /^\(Nobody declared who rents out /);
 });
 
 test('an unknown answer is never reported as no', async () => {

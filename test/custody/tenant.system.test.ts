@@ -78,7 +78,7 @@ before(async () => {
     { fact: 'party', party: 'acme', kind: 'tenant', owner: 'tenant' },
     { fact: 'law', party: 'acme', law: 'EU' },
     { fact: 'party', party: 'rival', kind: 'tenant', owner: 'tenant' },
-    { fact: 'law', party: 'rival', law: 'Ruritanian' },
+    { fact: 'law', party: 'rival', law: 'BR' },
     { fact: 'party', party: 'rival’s officer', kind: 'hsm-administrator', owner: 'tenant' },
     { fact: 'sole', party: 'rival’s notary', material: 'ab'.repeat(32) },
     { fact: 'party', party: 'Hosting Inc', kind: 'host-provider', owner: 'Hosting Inc' },
@@ -165,7 +165,7 @@ test('nothing that another tenant does changes a tenant’s report or errors', a
   assert.deepEqual(await view(), earlier);
   assert.doesNotMatch(
     JSON.stringify([earlier.report, earlier.people[0]]),
-    /rival|Ruritan|abababab|222222222222|333333333333/,
+    /rival|\bBR\b|abababab|222222222222|333333333333/,
   );
   for (const After of [
     'key:0',
@@ -244,7 +244,7 @@ test('the overview opens with ranked findings, and has the parties, their laws a
   const { stdout } = await server.custody('report');
   assert.match(
     stdout,
-    /^FINDINGS\n {2}1\. Public: anybody can read [^\n]*s3:\/\/website.*Shared with another jurisdiction: rival, under Ruritanian law.*Seal beside the data/s,
+    /^FINDINGS\n {2}1\. Public: anybody can read [^\n]*s3:\/\/website.*Shared with another jurisdiction: rival, under BR law.*Seal beside the data/s,
   );
   assert.match(stdout, /would\s+cost\s+\$8\.00/);
   const report = await server.report();
@@ -324,7 +324,7 @@ test('a Deny with a condition stops every question', async () => {
 test('a law can be declared for an account by its name alone', async () => {
   await createKey('acme', 'lent', allow(ids.partner, 'kms:Decrypt'));
   const { stdout } = await server.custody('report');
-  assert.match(stdout, /partner, under Swiss law, can read alias\/lent/);
+  assert.match(stdout, /partner, under CH law, can read alias\/lent/);
   assert.doesNotMatch(stdout, /no party is called partner/);
   const Policy = policyOf(allow(ids.acme, 'kms:DescribeKey'));
   const created = await call('partner', 'kms:CreateKey', { Policy, BypassPolicyLockoutSafetyCheck: true });

@@ -125,7 +125,10 @@ test('anybody may have taken credentials while a folder was served with --dev', 
 
 test('a former reader of the data folder may have kept its keys', async () => {
   const firm = ['staff', 'service-account', 'keeper', 'root', 'build', 'tenant', 'root-credential'];
-  const declared = firm.map((party) => declare('law', { party, law: 'EU' }));
+  const declared = [
+    ...firm.map((party) => declare('law', { party, law: 'EU' })),
+    declare('provider', { party: 'root', host: HOST }),
+  ];
   const storage = [
     declare('party', { party: 'Disks Inc', kind: 'backup-provider', owner: 'Disks Inc' }),
     declare('law', { party: 'Disks Inc', law: 'US' }),

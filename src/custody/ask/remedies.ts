@@ -205,12 +205,14 @@ function detachVolumes({ found: { disk }, collected }: Situation): readonly Reme
 
 /** Removes what a connected key store accepts for its keys. A backup can still be restored. */
 const withoutStore = (id: string, keys: readonly string[]) =>
-  without(
-    (fact) =>
-      fact.fact === 'accepts' &&
-      (fact.credential === kmsUserName(id) ||
-        (fact.process === FRONT && keys.includes(fact.key) && !fact.credential.startsWith(unlockName('')))),
-  );
+  without((fact) => {
+    if (fact.fact !== 'accepts' && fact.fact !== 'passes') return false;
+    const isThroughFront = fact.process === FRONT && keys.includes(fact.key);
+    if (fact.fact === 'passes') return isThroughFront;
+    return (
+      fact.credential === kmsUserName(id) || (isThroughFront && !fact.credential.startsWith(unlockName('')))
+    );
+  });
 
 function disconnectStores({ collected: { holdings } }: Situation): readonly Remedy[] {
   const connected = holdings.filter(({ cluster }) => cluster.store?.isConnected);
