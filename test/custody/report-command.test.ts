@@ -170,7 +170,7 @@ test('a matching failure condition has its own exit code, and unknown terms are 
     // From the next start.
     [3, ['release use alone'], /release use alone/],
     [2, ['somebody material alone'], /no actor somebody/],
-    [2, ['host-provider material alone'], /nobody of kind host-provider is declared/],
+    [2, ['backup-provider material alone'], /nobody of kind backup-provider is declared/],
     [2, ['staff matter alone'], /QUESTION must be one of material, use, plaintext/],
     [2, ['staff material lonely'], /ANSWER must be one of/],
     [2, ['staff material'], /three words/],

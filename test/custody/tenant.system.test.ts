@@ -328,7 +328,8 @@ test('a law can be declared for an account by its name alone', async () => {
   assert.doesNotMatch(stdout, /no party is called partner/);
   const Policy = policyOf(allow(ids.acme, 'kms:DescribeKey'));
   const created = await call('partner', 'kms:CreateKey', { Policy, BypassPolicyLockoutSafetyCheck: true });
-  assert.equal((await server.custody('ask', 'partner', JSON.parse(created).KeyMetadata.Arn)).code, 4);
+  const asked = await server.custody('ask', 'partner', JSON.parse(created).KeyMetadata.Arn, '--json');
+  assert.equal(JSON.parse(asked.stdout).Actor, 'tenant', 'for its own keys, the account is the tenant');
 });
 
 test('a tenant who also has a partner is told to close a public bucket, with its own profile', async () => {
