@@ -3,11 +3,11 @@
 import { relative, sep } from 'node:path';
 import { assertDefined } from '../core/ids.ts';
 import { repeat } from '../core/repeat.ts';
-import type { FileJournal } from '../platform/audit/journal/journal.ts';
+import type { JournalStore } from '../platform/audit/journal/store.ts';
 import type { Audit } from '../platform/audit/open-audit.ts';
 import type { Leader } from '../platform/database/leader.ts';
 import type { PostgresStore } from '../platform/database/postgres/store.ts';
-import type { FrontRows } from '../platform/database/rows-contract.ts';
+import type { FrontRows, LogAuthenticator } from '../platform/database/rows-contract.ts';
 import type { Tables } from '../platform/database/table.ts';
 import { freeSpace } from '../platform/files/disk-space.ts';
 import { lockholmVersion } from '../platform/files/version.ts';
@@ -23,7 +23,6 @@ import { backupBucket } from '../settings/backup.ts';
 import type { StartContext } from '../settings/start-context.ts';
 import type { VolumeClient } from '../volume-host/client.ts';
 import { BackupError } from './errors.ts';
-import { JournalSegments } from './nodes/journal-segments.ts';
 import type { NodeCommits } from './nodes/node-commits.ts';
 import { PROGRESS_ROW, progressTable } from './nodes/records.ts';
 import { SharedBackup } from './nodes/shared-backup.ts';
@@ -33,14 +32,15 @@ import { Captures } from './volumes/captures.ts';
 import type { Backup } from './write/backup.ts';
 import { CommitTracker } from './write/commit-tracker.ts';
 import { ContinuousBackup } from './write/continuous.ts';
+import { JournalSegments } from './write/journal-segments.ts';
 import { LoneSnapshots } from './write/lone-snapshots.ts';
-import { type BackupSource, cutFiles } from './write/source.ts';
+import type { BackupSource } from './write/source.ts';
 
 const MIN_FREE_BYTES = 2 * 1024 ** 3;
 /** This allows for the difference between the clocks of two nodes. */
 const RECENT_MS = 150_000;
 
-interface BackupStart extends StartContext, Pick<BackupSource, 'store' | 'authenticator'> {
+interface BackupStart extends StartContext, Pick<BackupSource, 'store'> {
   readonly seal: CallSeal;
   readonly tables: Tables;
   readonly rows: FrontRows;
@@ -50,7 +50,8 @@ interface BackupStart extends StartContext, Pick<BackupSource, 'store' | 'authen
   readonly node: string;
   readonly leader: Leader;
   readonly audit: Pick<Audit, 'journal'>;
-  readonly fileJournal: FileJournal | undefined;
+  readonly journalStore: JournalStore;
+  readonly authenticator: LogAuthenticator;
   readonly events: EventParts;
   readonly retention: { backupNeeds(): number };
   readonly tree: Pick<BackupSource, 'tiles'>;
@@ -64,7 +65,7 @@ interface BackupStart extends StartContext, Pick<BackupSource, 'store' | 'authen
 /** Creates the writers of the repository and of lone snapshots. The repository is not touched before `start`. */
 export async function bindBackup(front: BackupStart) {
   const { settings, live, log, clock, closing, seal, tables, domain, rows, authenticator } = front;
-  const { store, postgres, commits, node, leader, audit, fileJournal, events, retention } = front;
+  const { store, postgres, commits, node, leader, audit, journalStore, events, retention } = front;
   const { host, clusters, volumeHost, guard, suspension } = front;
   const { data, backup: path } = settings;
   const place = backupBucket(settings);
@@ -81,7 +82,7 @@ export async function bindBackup(front: BackupStart) {
   const objects = contentBucketOf(live.current);
   const { journal } = audit;
   const tracker = commits instanceof CommitTracker ? commits : undefined;
-  const segments = postgres && new JournalSegments({ store: postgres, journal, rows, authenticator });
+  const segments = new JournalSegments({ store: journalStore, journal, rows, authenticator });
   const source: BackupSource = {
     data,
     node: journal.name,
@@ -89,13 +90,14 @@ export async function bindBackup(front: BackupStart) {
     store,
     rows,
     journal,
-    cut: () => segments?.cut() ?? cutFiles(data, assertDefined(fileJournal, 'journal in files'), store),
+    cut: () => segments.cut(),
     authenticator,
     domain,
     clusters: { take: (known, renew, save) => clusters.take(known, renew, save, tracker?.hasUnsavedHsmKeys) },
     captures: new Captures({ data, rows, clock, log, host: volumeHost, signal: stopping.signal, mayRemove }),
     tiles: front.tree.tiles,
     bucket: objects && closing.adopt(new ContentBucket(objects, data), (open) => open.close()),
+    isNode: postgres !== undefined,
     isContinuous: path !== null,
     ...tables,
     lockholm: lockholmVersion(),

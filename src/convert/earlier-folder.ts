@@ -3,17 +3,12 @@ import { existsSync } from 'node:fs';
 import { open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { EarlierFormError } from '../core/earlier-form.ts';
-import {
-  HEADER_SIZE,
-  isEarlierSegment,
-  segmentPath,
-  segmentsAmong,
-} from '../platform/audit/journal/segment-file.ts';
 import { openReadOnly } from '../platform/database/sqlite/inspect.ts';
 import { isEarlierSchema, schemaOf } from '../platform/database/sqlite/migrate.ts';
 import { Reads } from '../platform/database/sqlite/reads.ts';
 import { journalPath, objectsPath, storePath } from '../platform/files/data-files.ts';
 import { findEarlierRow } from './earlier-rows.ts';
+import { HEADER_SIZE, isEarlierSegment, segmentPath, segmentsAmong } from './segments/segment-file.ts';
 
 /**
  * Rejects with EarlierFormError if a data folder has a file or a row in an earlier form. A part that is

@@ -28,6 +28,10 @@ export function rowMac(rowKey: KeyObject, row: RowFacts): Buffer {
   return Buffer.concat([Buffer.of(FORMAT), mac]);
 }
 
+/** Derives the key of a writer of the journal. Its input begins with 0, so it is not the MAC of any row. */
+export const writerKey = (rowKey: KeyObject, name: string): Buffer =>
+  createHmac('sha256', rowKey).update(`\0log/writer/${name}`).digest();
+
 /** Verifies a row's MAC in constant time. */
 export function rowIsAuthentic(rowKey: KeyObject, row: RowFacts, mac: Uint8Array): boolean {
   const expected = rowMac(rowKey, row);

@@ -11,10 +11,10 @@ import type { WatchedLog } from './problems.ts';
 import { logProblems } from './problems.ts';
 import { INDEX_JOB, indexJob } from './rebuild-indexes.ts';
 
-const operatorOperations = ({ tree, freshRows, rows, shared }: WatchedLog) => [
+const operatorOperations = ({ tree, freshRows, rows, journalOperation }: WatchedLog) => [
   ...treeOperations(tree, rows),
   ...refusedRowOperations(freshRows, rows),
-  ...(shared ? [shared.operation] : []),
+  ...(journalOperation ? [journalOperation] : []),
 ];
 
 declare module '../platform/service/operator/api.ts' {

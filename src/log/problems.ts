@@ -8,18 +8,18 @@ import type { Audit } from '../platform/audit/open-audit.ts';
 import type { Rows } from '../platform/database/rows-contract.ts';
 import type { Problems } from '../platform/service/problems.ts';
 import { listed } from '../platform/service/problems.ts';
+import type { offerJournal } from './journal-token.ts';
 import { lossAcceptedAt } from './lost-commits.ts';
-import type { SharedJournal } from './shared-journal.ts';
 import type { ServerTree, TreeStatus } from './tree/tree.ts';
 
 export interface WatchedLog {
   readonly clock: Clock;
   readonly rows: Rows;
-  readonly audit: Pick<Audit, 'missingEntries' | 'needsRestart'>;
+  readonly audit: Pick<Audit, 'missingEntries' | 'journal'>;
   readonly freshRows: FreshRows;
   readonly tree: ServerTree;
-  /** Present on a node. */
-  readonly shared: SharedJournal | undefined;
+  /** Present if the journal is not in the data folder. */
+  readonly journalOperation: Awaited<ReturnType<typeof offerJournal>> | undefined;
 }
 
 interface LogState {
@@ -55,7 +55,7 @@ export const logProblems: Problems<WatchedLog, LogState> = {
       advice:
         'Find out who can write to the database. `lockholm audit tail --event JournalTampered` shows when it happened, ' +
         'and the table `lockholm.log_refused` has what was forged.',
-      detect: ({ clock, shared }) => inLastWeek(clock, shared?.journal.tamperedAt),
+      detect: ({ clock, audit }) => inLastWeek(clock, audit.journal.tamperedAt),
     },
     RowsRefused: {
       level: 'critical',
@@ -63,10 +63,8 @@ export const logProblems: Problems<WatchedLog, LogState> = {
       summary: 'Rows of the database were put back or removed, so calls that need them fail.',
       advice:
         'Find out who can write to the database. `lockholm rows check` lists the rows, with the next steps.',
-      detect({ freshRows: { refused, mode }, audit }) {
-        if (refused.size > 0 || mode === 'held') return `${refused.size} found so far`;
-        return audit.needsRestart?.() ? 'last uses or counts, which a restart rebuilds' : undefined;
-      },
+      detect: ({ freshRows: { refused, mode } }) =>
+        refused.size > 0 || mode === 'held' ? `${refused.size} found so far` : undefined,
     },
     CheckpointFailing: {
       level: 'critical',

@@ -30,8 +30,7 @@ interface RotatingStart
   extends WaitingStart,
     Pick<SealRotationParts, 'domain' | 'store' | 'tables' | 'authenticator'> {
   readonly sealFence: { generation?: number };
-  readonly audit: Pick<Audit, 'finish'>;
-  readonly shared: Pick<SealRotationParts, 'journal'> | undefined;
+  readonly audit: Pick<Audit, 'finish' | 'journal'>;
   readonly freshRows: FreshRows;
   readonly declarations: DeclarationList;
   /** Set if the restore of the data folder is not complete yet. */
@@ -108,7 +107,7 @@ export async function rotateSeal(
   { Generation, Retired }: SealState,
   front: RotatingStart,
 ): Promise<readonly string[]> {
-  const { log, postgres, sealFence, audit, shared, freshRows, domain, authenticator, restore } = front;
+  const { log, postgres, sealFence, audit, freshRows, domain, authenticator, restore } = front;
   const open = () => openRows(domain.guardedStore, authenticator);
   const { sealGeneration } = domain.inForce;
   log.info('the seal is being rotated', { generation: Generation });
@@ -134,7 +133,7 @@ export async function rotateSeal(
     // The entries so far cannot be verified without the former row key.
     await freshRows.log.save();
   };
-  await replaceKeys(Generation, { ...front, finishAudit, journal: shared?.journal });
+  await replaceKeys(Generation, { ...front, finishAudit, journal: audit.journal });
   // The seal may be a copy from the middle of a rotation that this data completed long ago.
   return assertDefined(await getRotationRecord(await open()), 'record of the rotation').families;
 }

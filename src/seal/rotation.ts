@@ -5,7 +5,7 @@
 
 import { assertDefined } from '../core/ids.ts';
 import type { Log } from '../core/log.ts';
-import type { PostgresJournal } from '../platform/audit/postgres/journal.ts';
+import type { BlockJournal } from '../platform/audit/journal/journal.ts';
 import { viewRowFacts } from '../platform/audit/views/view-rows.ts';
 import type { Row, Store } from '../platform/database/contract.ts';
 import type { RowAuthenticator, Rows } from '../platform/database/rows-contract.ts';
@@ -20,10 +20,9 @@ export interface SealRotationParts {
   readonly tables: Tables;
   readonly authenticator: RowAuthenticator;
   readonly log: Log;
-  /** Ends all other writes, and empties the outbox. */
+  /** Ends all other writes. */
   readonly finishAudit: () => Promise<void>;
-  /** The journal, if it has MACs. */
-  readonly journal?: Pick<PostgresJournal, 'replaceMacs' | 'catchUp'> | undefined;
+  readonly journal: Pick<BlockJournal, 'replaceMacs' | 'catchUp'>;
 }
 
 const PAGE = 500;
@@ -32,17 +31,15 @@ const LOG_EVERY = 100_000;
 
 /** Moves the domain state and all rows to new keys. The tokens follow in the background, as after any rotation. */
 export async function replaceKeys(generation: number, parts: SealRotationParts): Promise<void> {
-  const { domain, store, journal, log, finishAudit } = parts;
+  const { domain, journal, log, finishAudit } = parts;
   if (domain.inForce.sealGeneration !== generation) await domain.beginSealRotation(generation);
   if (domain.inForce.hasFormerRowKey)
-    await journal?.replaceMacs((blocks) => log.info('the seal is being rotated', { blocks }));
+    await journal.replaceMacs((blocks) => log.info('the seal is being rotated', { blocks }));
   await finishAudit();
   if (!domain.inForce.hasFormerRowKey) return;
   await replaceMacs(parts);
   // Batches under the former key must be numbered while it is still known.
-  await journal?.catchUp();
-  // An event that is left there would be refused without the former key.
-  if ((await store.outbox(1)).length > 0) throw new Error('the outbox is not empty: start the server again');
+  await journal.catchUp();
   await domain.retireRowKey();
 }
 

@@ -83,4 +83,4 @@ const missing = (path: string, advice: string): DataFolderError =>
   new DataFolderError('foreign', `${path} is missing. ${advice}. Nothing was changed`);
 
 const holdsEvents = (journal: string): boolean =>
-  existsSync(journal) && readdirSync(journal).some((name) => name.endsWith('.log'));
+  existsSync(journal) && readdirSync(journal).some((name) => /\.(?:blocks|log)$/.test(name));

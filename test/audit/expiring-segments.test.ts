@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { segmentPath } from '../../src/convert/segments/segment-file.ts';
 import { openJournal } from '../../src/platform/audit/journal/journal.ts';
 import { lastEntries } from '../../src/platform/audit/journal/read-files.ts';
-import { segmentPath } from '../../src/platform/audit/journal/segment-file.ts';
 import { readSegmentIndex } from '../../src/platform/audit/journal/segment-index.ts';
 import { event, NODE, temporaryFolder } from './sample.ts';
 

@@ -7,7 +7,7 @@ import { DAY_MS } from '../../src/core/clock.ts';
 import { rowIsAuthentic, rowMac } from '../../src/engine/rows.ts';
 import type { EncodedEvent, ServerJournal } from '../../src/platform/audit/contract.ts';
 import { entryFacts } from '../../src/platform/audit/entry.ts';
-import { restoreLog, snapshotLog } from '../../src/platform/audit/postgres/transfer.ts';
+import { restoreLog, snapshotLog } from '../../src/platform/audit/journal/transfer.ts';
 import type { Queryable } from '../../src/platform/database/postgres/database.ts';
 import { HmacAuthenticator } from '../database/hmac-authenticator.ts';
 import { startPostgres } from '../support/postgres.ts';

@@ -6,7 +6,7 @@ import { DAY_MS } from '../../src/core/clock.ts';
 import type { EventFacts } from '../../src/platform/audit/contract.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
 import { lockholmEvent } from '../../src/platform/audit/lockholm-event.ts';
-import { openSharedAudit } from '../../src/platform/audit/postgres/open-audit.ts';
+import { openSharedAudit } from '../../src/platform/audit/open-audit.ts';
 import { ISSUED, UNKNOWN_HOLDER } from '../../src/platform/audit/views/deliveries.ts';
 import { ViewRows } from '../../src/platform/audit/views/view-rows.ts';
 import { Leadership } from '../../src/platform/database/leader.ts';

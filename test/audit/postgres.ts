@@ -1,7 +1,7 @@
 /** Journals on one database, as several nodes have them. */
 import type { TestContext } from 'node:test';
 import { createEncoder } from '../../src/platform/audit/event.ts';
-import { PostgresJournal } from '../../src/platform/audit/postgres/journal.ts';
+import { BlockJournal } from '../../src/platform/audit/journal/journal.ts';
 import { parsePostgresUrl } from '../../src/platform/database/postgres/address.ts';
 import type { Queryable } from '../../src/platform/database/postgres/database.ts';
 import { openPostgresStore } from '../../src/platform/database/postgres/store.ts';
@@ -24,7 +24,7 @@ export async function emptyDatabase(t: TestContext, url: string) {
   });
   const clock = { time: Date.UTC(2026, 10, 25), now: () => clock.time };
   const create = (node = NODE, database: Queryable = store.database) =>
-    new PostgresJournal({ database, clock, home, encodeEvent: createEncoder(node), fence: () => FENCE });
+    new BlockJournal({ database, clock, home, encodeEvent: createEncoder(node), fence: () => FENCE });
   const open = async (database?: Queryable, keys = authenticator) => {
     const journal = create(NODE, database);
     await journal.open(keys, NODE);

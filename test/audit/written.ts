@@ -4,9 +4,9 @@ import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
+import { HEADER_SIZE } from '../../src/convert/segments/segment-file.ts';
 import type { EncodedEvent, EventFacts } from '../../src/platform/audit/contract.ts';
 import { openJournal } from '../../src/platform/audit/journal/journal.ts';
-import { HEADER_SIZE } from '../../src/platform/audit/journal/segment-file.ts';
 import { collect, event, NODE, temporaryFolder } from './sample.ts';
 
 /** Thousands of openings are quicker where syncing costs nothing. */

@@ -10,8 +10,8 @@ import { restoreBackup } from '../../src/backup/restore/restore.ts';
 import { moveJournal } from '../../src/backup/restore/target-store.ts';
 import { DAY_MS } from '../../src/core/clock.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
+import type { BlockJournal } from '../../src/platform/audit/journal/journal.ts';
 import { openJournal } from '../../src/platform/audit/journal/journal.ts';
-import type { PostgresJournal } from '../../src/platform/audit/postgres/journal.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import { authenticator, emptyDatabase } from '../audit/postgres.ts';
 import { collect, event, facts, NODE } from '../audit/sample.ts';
@@ -24,7 +24,7 @@ const postgres = await startPostgres();
 after(() => postgres.destroy());
 const url = await postgres.createDatabase();
 
-const idsOf = async (journal: Pick<PostgresJournal, 'read'>) =>
+const idsOf = async (journal: Pick<BlockJournal, 'read'>) =>
   (await collect(journal.read(0))).map(({ id, index }) => `${index} ${id}`);
 
 async function onPostgres(t: TestContext) {
@@ -38,7 +38,7 @@ async function onPostgres(t: TestContext) {
     rows,
     data,
     /** Returns the writer of a new leader. `beforeCut` runs after the numbering. */
-    async lead(journal: PostgresJournal, beforeCut?: () => Promise<void>) {
+    async lead(journal: BlockJournal, beforeCut?: () => Promise<void>) {
       const cut = async () => {
         await beforeCut?.();
         return store.cut();
@@ -54,7 +54,7 @@ async function onPostgres(t: TestContext) {
       return site.open();
     },
     /** Restores into files, whose chain and hashes are checked when they are opened and read. */
-    async assertRestores(journal: PostgresJournal) {
+    async assertRestores(journal: BlockJournal) {
       assert.deepEqual((await site.restore()).losses, []);
       const files = await openJournal(join(data, 'journal'), { node: NODE });
       await journal.catchUp();
@@ -63,7 +63,7 @@ async function onPostgres(t: TestContext) {
   };
 }
 
-const append = (journal: Pick<PostgresJournal, 'append'>, count: number) =>
+const append = (journal: Pick<BlockJournal, 'append'>, count: number) =>
   Promise.all(Array.from({ length: count }, () => journal.append(event())));
 
 test('points and snapshots of changing leaders form one journal, also after retention', async (t) => {

@@ -1,9 +1,9 @@
-import { createHmac, hash, randomBytes, timingSafeEqual } from 'node:crypto';
+import { createHmac, createSecretKey, hash, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { Row } from '../../src/platform/database/contract.ts';
-import type { MacFacts, RowAuthenticator } from '../../src/platform/database/rows-contract.ts';
+import type { LogAuthenticator, MacFacts } from '../../src/platform/database/rows-contract.ts';
 
 /** Authenticates rows under a key of its own, and counts what it was asked. */
-export class HmacAuthenticator implements RowAuthenticator {
+export class HmacAuthenticator implements LogAuthenticator {
   readonly #key: Buffer;
   verified = 0;
   authenticated = 0;
@@ -21,6 +21,10 @@ export class HmacAuthenticator implements RowAuthenticator {
   async verify(rows: readonly (MacFacts & Pick<Row, 'mac'>)[]): Promise<readonly boolean[]> {
     this.verified += rows.length;
     return rows.map((row) => row.mac.length === 32 && timingSafeEqual(this.#mac(row), row.mac));
+  }
+
+  async writerKeys(name: string) {
+    return [createSecretKey(createHmac('sha256', this.#key).update(name).digest())];
   }
 
   #mac({ table, id, version, content }: MacFacts): Buffer {

@@ -1,11 +1,20 @@
 /** What the archives of a repository contain: docs/formats/backup-repository.md. */
 
-import type { JournalExtent } from '../../platform/audit/journal/journal.ts';
 import type { Row } from '../../platform/database/contract.ts';
 import type { FileRef } from '../../platform/database/table.ts';
 import type { RotationProofs } from '../../seal/rotation-record.ts';
 import type { ClusterImage, StaleCluster } from '../../services/cloudhsm/index.ts';
 import { BackupError } from '../errors.ts';
+
+/** The part of the journal that a point has. */
+export interface JournalExtent {
+  readonly first: number;
+  readonly size: number;
+  /** The id of the last event; empty if it is not known. */
+  readonly lastEvent: string;
+  /** The first index of the last segment, and the sizes of its files. */
+  readonly last: Readonly<Record<'first' | 'log' | 'bodies', number>>;
+}
 
 /** The summary of a point or a snapshot. */
 export interface Point {
@@ -32,7 +41,7 @@ export interface Point {
   /** Lets a server of an earlier generation, which cannot verify this point, detect that it was replaced. */
   readonly rotations?: RotationProofs;
   readonly domainKeys: readonly number[];
-  readonly journal: Omit<JournalExtent, 'closed'>;
+  readonly journal: JournalExtent;
   /** In a snapshot, the paths of the journal's closed segments, which are stored as copies. */
   readonly segments: readonly string[];
   readonly clusters: readonly CopiedCluster[];
@@ -43,6 +52,9 @@ export interface Point {
   /** The points and snapshots whose content was still being copied. */
   readonly pending: readonly string[];
 }
+
+/** Before schema 11, the `outbox` records of a point could also name events that its journal has. */
+export const mayRepeatEvents = ({ schema }: Point): boolean => schema < 11;
 
 /** The part of a point that is readable without the seal: enough to continue after it, and nothing that names anything. */
 export type Outline = Pick<
@@ -100,7 +112,7 @@ export interface ContentSummary {
 /** The head of a record. Paths are relative to the data folder, and MACs are in base64. */
 export type RecordHead =
   | readonly [kind: 'row', table: string, id: string, version: number, mac: string]
-  | readonly [kind: 'outbox', id: string, envelopeSize: number, mac: string]
+  | readonly [kind: 'outbox', id: string, envelopeSize: number]
   | readonly [kind: 'range', path: string, at: number, isChecked?: true]
   | readonly [kind: 'file', path: string]
   | readonly [kind: 'list', path: string, at: number, files: readonly FileRef[]]

@@ -5,17 +5,15 @@ import { existsSync } from 'node:fs';
 import { mkdir, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { refuseEarlierBackup, refuseEarlierFolder } from '../../convert/earlier-folder.ts';
+import { KEPT_FILE, readSegments } from '../../convert/segments/read-segments.ts';
+import { encodeRecords } from '../../convert/segments/records.ts';
+import { KINDS, segmentPath } from '../../convert/segments/segment-file.ts';
 import { canonicalJson } from '../../core/canonical-json.ts';
 import { EarlierFormError } from '../../core/earlier-form.ts';
 import { assertDefined } from '../../core/ids.ts';
 import { HSM_BACKUPS_FOLDER } from '../../hsm-host/files.ts';
-import { parseEnvelope } from '../../platform/audit/entry.ts';
-import { openJournal } from '../../platform/audit/journal/journal.ts';
-import { readJournalFiles } from '../../platform/audit/journal/read-files.ts';
-import type { RetentionStart } from '../../platform/audit/journal/retention.ts';
-import { SegmentReader } from '../../platform/audit/journal/segment-reader.ts';
+import type { EncodedEvent } from '../../platform/audit/contract.ts';
 import type { BucketSettings } from '../../platform/bucket/settings.ts';
-import type { OutboxRow } from '../../platform/database/contract.ts';
 import type { Database } from '../../platform/database/postgres/database.ts';
 import { requireEmpty } from '../../platform/database/postgres/loader.ts';
 import type { StoreLoader } from '../../platform/database/sqlite/loader.ts';
@@ -39,7 +37,7 @@ import type { Archive } from '../repository/archive.ts';
 import { openArchive, proofRow, readRecords } from '../repository/archive.ts';
 import { folderRepository } from '../repository/folder.ts';
 import type { Point } from '../repository/point.ts';
-import { rowOfRecord, staleClusterText } from '../repository/point.ts';
+import { mayRepeatEvents, rowOfRecord, staleClusterText } from '../repository/point.ts';
 import type { Repository } from '../repository/repository.ts';
 import { copyName } from '../repository/repository.ts';
 import { withProgress } from '../verify.ts';
@@ -188,16 +186,7 @@ async function restorePoint(
       'newer',
       `Lockholm ${point.lockholm} wrote this backup: restore it with that version or a later one`,
     );
-  // The first start appends only the outbox of its own node, in SQLite.
-  const events = new Map<string, OutboxRow>();
-  await applyPlan(repository, plan, files, {
-    put: store.put,
-    addEvent: (event) =>
-      database || parseEnvelope(event).node !== point.node
-        ? events.set(event.id, event)
-        : store.addEvent(event),
-  });
-  await appendMissing(files.folder, point.node, events);
+  await applyPlan(repository, plan, files, store.put);
   store.finish(point.position);
   await refuseEarlierFolder(files.folder, `the backup ${path}`);
   await writeFile(nodePath(files.folder), `${point.node}\n`, { mode: 0o600 });
@@ -249,18 +238,18 @@ async function restorePoint(
   };
 }
 
-/** Appends the events that the restored journal lacks. */
-async function appendMissing(data: string, node: string, events: Map<string, OutboxRow>): Promise<void> {
-  if (events.size === 0) return;
-  const journal = await openJournal(journalPath(data), { node, segmentBytes: Infinity });
-  try {
-    // An event of another node had no index yet, so the journal cannot have it.
-    if (events.values().some((event) => parseEnvelope(event).node === node))
-      for await (const { id } of journal.read(0)) events.delete(id);
-    await Promise.all(events.values().map((event) => journal.append(event)));
-  } finally {
-    await journal.close();
-  }
+/** Appends the events that had no index at the time of a point. They get the next indexes. */
+async function appendUnnumbered(
+  files: TargetFiles,
+  point: Point,
+  events: Map<string, EncodedEvent>,
+): Promise<void> {
+  if (events.size > 0 && mayRepeatEvents(point))
+    for await (const { id } of readSegments(journalPath(files.folder))) events.delete(id);
+  const { size, last } = point.journal;
+  const records = encodeRecords([...events.values()], size - last.first);
+  for (const kind of KINDS)
+    files.write(segmentPath(JOURNAL_FOLDER, last.first, kind), last[kind], records[kind]);
 }
 
 /** Throws unless a path from a point belongs to the journal. */
@@ -269,38 +258,31 @@ function segmentFile(path: string): string {
   throw new BackupError('damaged', `the backup names the invalid path ${path}`);
 }
 
-/** Writes the journal, and passes the rows and the outbox to `store`. */
+/** Writes the journal, and passes the rows to `put`. */
 async function applyPlan(
   repository: Repository,
   { snapshot, changes, target }: RestorePlan,
   files: TargetFiles,
-  store: Pick<StoreLoader, 'put' | 'addEvent'>,
+  put: StoreLoader['put'],
 ): Promise<void> {
+  const events = new Map<string, EncodedEvent>();
   for (const path of snapshot.summary.segments)
     if (!(await files.copy(repository, { path: segmentFile(path) }))) throw damagedFile(copyName(path));
   for (const planned of [snapshot, ...changes]) {
     const archive = await openArchive<Point>(repository, planned.name);
     if (archive.hash !== planned.hash) throw damagedFile(planned.name);
     for await (const [head, body] of readRecords(repository, archive)) {
-      if (head[0] === 'row') store.put(rowOfRecord(head, body));
+      if (head[0] === 'row') put(rowOfRecord(head, body));
       else if (head[0] === 'range') files.write(segmentFile(head[1]), head[2], body);
       else if (head[0] === 'outbox' && archive.summary.id === target.summary.id) {
-        const [, id, size, mac] = head;
-        store.addEvent({
-          id,
-          envelope: body.subarray(0, size),
-          body: body.subarray(size),
-          mac: Buffer.from(mac, 'base64'),
-        });
+        const [, id, size] = head;
+        events.set(id, { id, envelope: body.subarray(0, size), body: body.subarray(size) });
       }
     }
   }
   const { first } = target.summary.journal;
-  if (first === 0) return;
-  const reader = await SegmentReader.open(journalPath(files.folder), first);
-  await reader.close();
-  const kept: RetentionStart = { first, chain: reader.header.previous.toString('hex') };
-  files.write(`${JOURNAL_FOLDER}/kept.json`, 0, Buffer.from(`${JSON.stringify(kept)}\n`));
+  files.write(`${JOURNAL_FOLDER}/${KEPT_FILE}`, 0, Buffer.from(`${JSON.stringify({ first })}\n`));
+  await appendUnnumbered(files, target.summary, events);
 }
 
 /** Lists the changes that a rollback undoes, if the repository has all of them. Returns the archives that it trusted. */
@@ -319,22 +301,10 @@ async function saveLaterCalls(
   // The seal of the restored point cannot authenticate the points after a rotation.
   if (plan.target.summary.seal !== point.seal) return [];
   using files = new TargetFiles(join(data, 'later'));
-  // The newest point may have a change whose event had not reached the journal yet.
-  const outbox = new Map<string, OutboxRow>();
-  await applyPlan(repository, plan, files, {
-    put: () => undefined,
-    addEvent: (event) => outbox.set(event.id, event),
-  });
-  async function* events() {
-    for await (const entry of readJournalFiles(journalPath(files.folder), { from: point.journal.size })) {
-      outbox.delete(entry.id);
-      yield entry;
-    }
-    for (const event of outbox.values()) if (!restored.has(event.id)) yield event;
-  }
+  await applyPlan(repository, plan, files, () => undefined);
   async function* lines(): AsyncGenerator<string> {
-    for await (const event of events()) {
-      const call = toLaterCall(event);
+    for await (const event of readSegments(journalPath(files.folder), point.journal.size)) {
+      const call = restored.has(event.id) ? undefined : toLaterCall(event);
       if (call !== undefined) yield `${JSON.stringify(call)}\n`;
     }
   }

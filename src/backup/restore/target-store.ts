@@ -4,27 +4,19 @@
  */
 
 import { randomUUID } from 'node:crypto';
-import { existsSync } from 'node:fs';
-import { readdir, rename, rm } from 'node:fs/promises';
-import { assertDefined } from '../../core/ids.ts';
+import { rm } from 'node:fs/promises';
 import { moveBundles } from '../../log/tree/bundle-store.ts';
-import { readJournalFiles } from '../../platform/audit/journal/read-files.ts';
-import { segmentsAmong, VERSION } from '../../platform/audit/journal/segment-file.ts';
-import { SegmentReader } from '../../platform/audit/journal/segment-reader.ts';
-import { hasHead, readHead } from '../../platform/audit/postgres/head.ts';
-import { restoreLog } from '../../platform/audit/postgres/transfer.ts';
 import { endedSealTable, leaderTable } from '../../platform/database/nodes.ts';
 import type { Database } from '../../platform/database/postgres/database.ts';
 import { lastRestore, loadRows, markRestored } from '../../platform/database/postgres/loader.ts';
-import type { RowAuthenticator, Rows } from '../../platform/database/rows-contract.ts';
 import { openUnverifiedRows } from '../../platform/database/sqlite/inspect.ts';
 import { openSqliteStore } from '../../platform/database/sqlite/store.ts';
 import type { Table } from '../../platform/database/table.ts';
-import { journalPath, nodePath, storePath, TILES_FOLDER } from '../../platform/files/data-files.ts';
+import { storePath, TILES_FOLDER } from '../../platform/files/data-files.ts';
 import { hasVolumeHost, listDisks } from '../../services/ec2/index.ts';
 import { claimTable, generationOf, unusedContentTable } from '../../services/s3/index.ts';
 import { BackupError } from '../errors.ts';
-import { segmentId, segmentTable } from '../nodes/records.ts';
+import { segmentTable } from '../nodes/records.ts';
 import type { Point } from '../repository/point.ts';
 import { type Repository, readIdentity } from '../repository/repository.ts';
 import type { WantedContent } from './content.ts';
@@ -121,43 +113,4 @@ export async function awaitsRestore(data: string, database: Database | undefined
     'target',
     `${data} completes the restore of another database: start it with the --store that it was restored with`,
   );
-}
-
-/** Moves a restored folder's journal into the database. The pending restore MUST have been verified. */
-export async function moveJournal(
-  data: string,
-  database: Database,
-  rows: Rows,
-  authenticator: RowAuthenticator,
-): Promise<void> {
-  const [folder, moved] = [journalPath(data), `${journalPath(data)}.moved`];
-  if (existsSync(folder)) {
-    const segments = segmentsAmong(await readdir(folder));
-    const headers = await Array.fromAsync(segments, async (first) => {
-      const reader = await SegmentReader.open(folder, first);
-      await reader.close();
-      return reader.header;
-    });
-    const { node: name, first } = assertDefined(headers[0], 'segment');
-    // An earlier start may have been killed after this transaction.
-    if (!(await hasHead(database)))
-      await database.transaction((transaction) =>
-        restoreLog(
-          { database: transaction, authenticator },
-          { name, first, segments, entries: readJournalFiles(folder) },
-        ),
-      );
-    const { size: restoredTo } = (await readHead({ database, authenticator })).head;
-    // The nodes continue these files, so that they can continue the repository.
-    for (const { first: start, previous } of headers) {
-      const [id, value] = [
-        segmentId(start),
-        { version: VERSION, previous: previous.toString('hex'), restoredTo },
-      ];
-      await rows.commit(segmentTable.upsert(id, await rows.get(segmentTable, id), value));
-    }
-    await rm(nodePath(data), { force: true });
-    await rename(folder, moved);
-  }
-  await rm(moved, { recursive: true, force: true });
 }

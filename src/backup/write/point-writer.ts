@@ -26,7 +26,7 @@ import { endName, numberedName, pointName, putFile, snapshotName } from '../repo
 import { ContentWriter } from './content.ts';
 import type { BackupSource, Instant } from './source.ts';
 import { closedSegments, writeJournal, writeRows } from './source.ts';
-import { recopySegments, removeStaleSegments, wasRepairedAfter } from './stale-segments.ts';
+import { recopySegments, removeStaleSegments } from './stale-segments.ts';
 
 /** How long a point waits for its content. */
 const CONTENT_WAIT_MS = 1000;
@@ -176,7 +176,7 @@ export class PointWriter {
     await writeRows(
       archive,
       source,
-      instant.cut,
+      instant,
       before.position,
       (row) => rows.length < MAX_KEPT_ROWS && rows.push(row),
     );
@@ -205,7 +205,6 @@ export class PointWriter {
     let known = this.#headOfThisSeal()?.clusters ?? [];
     const record =
       source.domain.inForce.sealGeneration > 1 ? await getRotationRecord(source.rows) : undefined;
-    const isRepaired = this.#isFirstWrite && (await wasRepairedAfter(source.journal, this.head?.summary));
     for (let cuts = 1; ; cuts++) {
       const passwords = source.passwordChanges();
       const time = source.clock.now();
@@ -228,7 +227,6 @@ export class PointWriter {
           ...instant,
           point: {
             ...this.#describe(instant),
-            ...(isRepaired && { hasChanges: false }),
             ...(record && { rotations: record.proofs }),
             number,
             time,
@@ -288,8 +286,7 @@ export class PointWriter {
 
   /** Nodes commit every second even when they are idle, but only to tables that are in no backup. */
   async #hasOnlyHeartbeats({ position }: Point): Promise<boolean> {
-    const { journal, store, tableNamed } = this.#parts.source;
-    if (!journal.isShared) return false;
+    const { store, tableNamed } = this.#parts.source;
     const changes = await store.changes(position, IDLE_CHANGES);
     return (
       changes.length < IDLE_CHANGES && changes.every(({ table }) => tableNamed(table).backup === 'never')
@@ -330,7 +327,7 @@ export class PointWriter {
     const { repository, source } = this.#parts;
     const archive = new ArchiveWriter(repository, snapshotName(point));
     this.#pending.add(snapshotName(point));
-    await writeRows(archive, source, cut, undefined);
+    await writeRows(archive, source, instant, undefined);
     await this.#release(cut);
     await writeJournal(archive, instant);
     const files = closedSegments(extent);

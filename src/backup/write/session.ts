@@ -9,7 +9,7 @@ import { BackupError } from '../errors.ts';
 import { getBackup, updateBackup, withoutPointsBefore, withPoint } from '../record.ts';
 import type { RepositoryPlace } from '../repository/access.ts';
 import { type Archive, isOutline, openPoint, readRecords } from '../repository/archive.ts';
-import type { Point } from '../repository/point.ts';
+import { mayRepeatEvents, type Point } from '../repository/point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import type { Repository } from '../repository/repository.ts';
 import {
@@ -79,7 +79,7 @@ async function isOwnPast(
   await source.journal.catchUp();
   if (journal.size <= source.journal.first) return true;
   // An old copy of the store may have grown to the same size with other events.
-  const missing = new Set(source.journal.isShared ? await unnumberedOf(repository, head) : []);
+  const missing = new Set(await unnumberedOf(repository, head));
   for await (const { id, index } of source.journal.read(journal.size - 1)) {
     if (index === journal.size - 1 && journal.lastEvent !== '' && id !== journal.lastEvent) return false;
     missing.delete(id);
@@ -90,7 +90,7 @@ async function isOwnPast(
 
 async function unnumberedOf(repository: Repository, point: Archive<Point>): Promise<readonly string[]> {
   const ids: string[] = [];
-  if (!isOutline(point))
+  if (!isOutline(point) && !mayRepeatEvents(point.summary))
     for await (const [head] of readRecords(repository, point)) if (head[0] === 'outbox') ids.push(head[1]);
   return ids;
 }
@@ -115,7 +115,7 @@ export async function readOwnHead(repository: Repository, parts: SessionParts) {
   throw new BackupError(
     'behind',
     `This server is behind its backup repository ${path}, whose point of ${isoTime(head.summary.time)} it never had. ` +
-      `Another server has replaced it, ${source.journal.isShared ? ADVICE_FOR_DATABASE : ADVICE_FOR_FOLDER}`,
+      `Another server has replaced it, ${source.isNode ? ADVICE_FOR_DATABASE : ADVICE_FOR_FOLDER}`,
   );
 }
 

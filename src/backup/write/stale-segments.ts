@@ -1,7 +1,5 @@
 /** Keeps the journal of a lost server out of its successor's snapshots. Segments are named only by their first index. */
 
-import { JournalError, type ServerJournal } from '../../platform/audit/contract.ts';
-import { JOURNAL_REPAIRED, parseEnvelope } from '../../platform/audit/entry.ts';
 import { changedPoints } from '../errors.ts';
 import type { Archive } from '../repository/archive.ts';
 import { storedCopies } from '../repository/copies.ts';
@@ -36,17 +34,4 @@ export async function recopySegments(
 ): Promise<void> {
   for (const { first, kind } of closedSegments(instant.extent))
     if (first < head.journal.last.first) await instant.copySegment(repository, first, kind);
-}
-
-/** A repair moves the records in a file, so the bytes that earlier points have of it cannot be continued. */
-export async function wasRepairedAfter(journal: ServerJournal, head: Point | undefined): Promise<boolean> {
-  if (head === undefined || journal.isShared) return false;
-  try {
-    for await (const entry of journal.read(head.journal.size, 'own'))
-      if (parseEnvelope(entry).name === JOURNAL_REPAIRED) return true;
-  } catch (error) {
-    // Damage must not stop the backup of the rows.
-    if (!(error instanceof JournalError && error.code === 'corrupt')) throw error;
-  }
-  return false;
 }

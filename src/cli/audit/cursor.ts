@@ -52,7 +52,11 @@ export async function readFromCursor({
   });
   try {
     let expected = start.from;
-    for await (const entry of readJournal(data, { ...start, ...(follow && { follow: stop }) })) {
+    for await (const entry of readJournal(data, {
+      ...start,
+      isNumbered: true,
+      ...(follow && { follow: stop }),
+    })) {
       if (stop.aborted) break;
       if (expected !== undefined && entry.index > expected)
         printNotice(
@@ -76,7 +80,7 @@ async function findStart(data: string, path: string): Promise<ReadOptions> {
   if (id === undefined)
     throw new Failure(`${path} is not a cursor. Name a new file to begin with the oldest event.`);
   const from = Number(index);
-  for await (const entry of readJournal(data, { from })) {
+  for await (const entry of readJournal(data, { from, isNumbered: true })) {
     if (entry.id === id || entry.index > from) return { from: from + 1 };
     break;
   }

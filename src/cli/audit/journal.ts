@@ -1,17 +1,14 @@
 /** Reads the journal of a data folder from its files, or through the running node if the journal is in PostgreSQL. */
 
 import { refuseEarlierFiles } from '../../convert/earlier-folder.ts';
+import { listSegments, readSegments } from '../../convert/segments/read-segments.ts';
 import type { JournalPage, JournalQuery } from '../../log/operations/read-journal.ts';
-import type { JournalEntry } from '../../platform/audit/contract.ts';
+import { type JournalEntry, JournalError } from '../../platform/audit/contract.ts';
 import { eventId } from '../../platform/audit/entry.ts';
-import {
-  type LastEntries,
-  lastEntries as lastInFiles,
-  type ReadOptions,
-  readJournalFiles,
-} from '../../platform/audit/journal/read-files.ts';
+import { JournalFiles, type ReadOptions } from '../../platform/audit/journal/read-files.ts';
 import { journalPath, journalTokenPath } from '../../platform/files/data-files.ts';
 import { readFileIfExists } from '../../platform/files/durable-file.ts';
+import { Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 
 export type { ReadOptions };
@@ -21,11 +18,73 @@ const WINDOW = 2000;
 
 type AskNode = (query: JournalQuery, signal?: AbortSignal) => Promise<JournalPage>;
 
+/** The indexes of the retained, numbered entries. */
+type Extent = Readonly<Record<'first' | 'size', number>>;
+
+interface JournalSource {
+  extent(): Promise<Extent>;
+  read(options: ReadOptions): AsyncIterable<JournalEntry>;
+  /** Yields numbered entries; `to` is exclusive. */
+  range(from: number, to: number): AsyncIterable<JournalEntry>;
+  /** Returns the events that have no index yet. */
+  waiting(): Promise<readonly JournalEntry[]>;
+}
+
 /** Returns the entries in order. Rejects with JournalError or Failure. */
 export async function* readJournal(data: string, options: ReadOptions = {}): AsyncGenerator<JournalEntry> {
+  yield* (await openJournal(data)).read(options);
+}
+
+/** Returns the index before which retention has removed the entries. */
+export const firstRetained = async (data: string): Promise<number> =>
+  (await (await openJournal(data)).extent()).first;
+
+async function openJournal(data: string): Promise<JournalSource> {
   const ask = await findNode(data);
-  if (ask === undefined) return yield* readJournalFiles(await journalFolder(data), options);
-  const { from = 0, since, follow } = options;
+  if (ask !== undefined) return throughNode(ask);
+  await refuseEarlierFiles(data);
+  const folder = journalPath(data);
+  // If the folder cannot be read, the reader of the blocks reports that.
+  const [first] = await listSegments(folder).catch((error) =>
+    error instanceof JournalError ? Promise.reject(error) : [],
+  );
+  return first === undefined ? inBlocks(await JournalFiles.open(folder)) : inSegments(folder, first);
+}
+
+const throughNode = (ask: AskNode): JournalSource => ({
+  extent: () => ask({ From: 0, To: 0 }).then(({ First, Size }) => ({ first: First, size: Size })),
+  read: (options) => readFromNode(ask, options),
+  range: (From, To) => readPages(ask, { From, To }),
+  waiting: async () => [],
+});
+
+const inBlocks = (files: JournalFiles): JournalSource => ({
+  extent: async () => files.head,
+  read: (options) => files.read(options),
+  async *range(from, to) {
+    for await (const entry of files.numbered(from)) {
+      if (entry.index >= to) return;
+      yield entry;
+    }
+  },
+  waiting: () => files.waiting(),
+});
+
+/** No server has started on this folder since its restore or upgrade. Its size is not known, so it is read at once. */
+const inSegments = (folder: string, first: number): JournalSource => ({
+  extent: async () => ({ first, size: first + 1 }),
+  read({ from, follow }) {
+    if (follow) throw new Failure(`${folder} can be followed once the server has started and converted it.`);
+    return readSegments(folder, from);
+  },
+  range: (from) => readSegments(folder, from),
+  waiting: async () => [],
+});
+
+async function* readFromNode(
+  ask: AskNode,
+  { from = 0, since, follow }: ReadOptions,
+): AsyncGenerator<JournalEntry> {
   let next = yield* readPages(ask, { From: from, ...(since !== undefined && { Since: Math.floor(since) }) });
   while (follow?.aborted === false) {
     const page = await ask({ From: next, Wait: true }, follow).catch((error: unknown) => {
@@ -37,27 +96,26 @@ export async function* readJournal(data: string, options: ReadOptions = {}): Asy
   }
 }
 
-async function journalFolder(data: string): Promise<string> {
-  await refuseEarlierFiles(data);
-  return journalPath(data);
-}
-
-/** Returns the last `limit` entries that match, in order. It reads backwards until there are `enough`. */
+/**
+ * Returns the last `limit` entries that match, in order. It reads backwards until there are `enough`.
+ * `next` is the index after the last numbered entry.
+ */
 export async function lastEntries(
   data: string,
   matches: (entry: JournalEntry) => boolean,
   limit: number,
   enough = limit,
-): Promise<LastEntries> {
-  const ask = await findNode(data);
-  if (ask === undefined) return lastInFiles(await journalFolder(data), matches, limit, enough);
-  const { First, Size } = await ask({ From: 0, To: 0 });
-  let found: JournalEntry[] = [];
-  for (let To = Size; To > First && found.length < enough; To -= WINDOW) {
-    const entries = await Array.fromAsync(readPages(ask, { From: Math.max(First, To - WINDOW), To }));
-    found = [...entries.filter(matches), ...found].slice(-limit);
+): Promise<{ readonly entries: readonly JournalEntry[]; readonly next: number }> {
+  const journal = await openJournal(data);
+  let found = (await journal.waiting()).filter(matches).slice(-limit);
+  const { first, size } = await journal.extent();
+  for (let to = size; to > first && found.length < enough; to -= WINDOW) {
+    const here: JournalEntry[] = [];
+    for await (const entry of journal.range(Math.max(first, to - WINDOW), to))
+      if (matches(entry) && here.push(entry) > limit) here.shift();
+    found = [...here, ...found].slice(-limit);
   }
-  return { entries: found, next: Size };
+  return { entries: found, next: size };
 }
 
 /** Reads up to the size that the journal has at first, because each call adds an event. Returns the next index. */

@@ -4,13 +4,12 @@ import { refuseEarlierFiles } from '../../convert/earlier-folder.ts';
 import { readTile } from '../../log/tree/bundle.ts';
 import { bundlesInFolder } from '../../log/tree/bundle-store.ts';
 import type { StoredLog } from '../../log/tree/verify.ts';
-import { readRetentionStart } from '../../platform/audit/journal/retention.ts';
 import { TREE_ROW, type TreeRecord, tileId, treeTable } from '../../platform/audit/tree-rows.ts';
-import { journalPath, storePath } from '../../platform/files/data-files.ts';
+import { storePath } from '../../platform/files/data-files.ts';
 import { RULES_ROW, rulesTable } from '../../platform/service/custodians/rules.ts';
 import { Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
-import { findNode, readJournal } from './journal.ts';
+import { findNode, firstRetained, readJournal } from './journal.ts';
 
 /** Nothing in it is verified. */
 export interface OpenedLog extends StoredLog, Disposable {
@@ -23,17 +22,14 @@ const decode = (hashes: unknown) => (typeof hashes === 'string' ? Buffer.from(ha
 
 export async function openStoredLog(data: string): Promise<OpenedLog> {
   const read = (from: number) => readJournal(data, { from });
-  const ask = await findNode(data);
-  if (ask !== undefined) {
+  const journal = { read, firstRetained: () => firstRetained(data) };
+  if ((await findNode(data)) !== undefined) {
     const { Record, Rules } = await callOperator(data, 'ReadTree', {});
     const record: TreeRecord | undefined = JSON.parse(Record) ?? undefined;
-    const firstRetained = async () => (await ask({ From: 0, To: 0 })).First;
     return {
       record,
       rules: Rules,
-      read,
-      firstRetained,
-      checksBodies: false,
+      ...journal,
       readTile: tilesOfNode(data, record?.prefix),
       [Symbol.dispose]() {},
     };
@@ -49,9 +45,7 @@ export async function openStoredLog(data: string): Promise<OpenedLog> {
   return {
     record,
     rules: JSON.stringify((await rows.get(rulesTable, RULES_ROW))?.value.rules),
-    read,
-    checksBodies: true,
-    firstRetained: async () => (await readRetentionStart(journalPath(data))).first,
+    ...journal,
     readTile: (level, index) =>
       readTile({ get: rows.get, store: bundlesInFolder(data) }, record?.prefix ?? '', level, index),
     [Symbol.dispose]: rows[Symbol.dispose],

@@ -89,7 +89,8 @@ export async function auditTail(options: TailOptions, out: Output, interrupt: Ab
     let from = 0;
     if (limit !== undefined) {
       const { entries, next } = await lastEntries(data, isShown, limit);
-      for (const entry of entries) await print(entry);
+      // Events that have no index yet are printed when following reaches them.
+      for (const entry of entries) if (!options.follow || entry.index < next) await print(entry);
       from = next;
     }
     if (limit === undefined || options.follow) {

@@ -12,7 +12,7 @@ import type { Domain } from '../domain.ts';
 import { OpenedTokens, type OpenToken } from '../opened-tokens.ts';
 import type { MessagesOf } from '../protocol/messages.ts';
 import { generateRandom } from '../random.ts';
-import { rowIsAuthentic, rowMac } from '../rows.ts';
+import { rowIsAuthentic, rowMac, writerKey } from '../rows.ts';
 import type { Handlers } from './lane.ts';
 
 const DATA_KEY_NONCE = 16;
@@ -44,6 +44,10 @@ export function fastLane(
         );
       }),
     }),
+    writerKeys({ name }) {
+      const { rowKey, formerRowKey } = domain.state;
+      return { keys: [rowKey, ...(formerRowKey ? [formerRowKey] : [])].map((key) => writerKey(key, name)) };
+    },
     signingKey(request) {
       const key = open(request);
       requireAccessKey(key.binding);

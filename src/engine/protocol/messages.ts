@@ -94,6 +94,8 @@ export const messages = {
     struct({ rows: list(struct({ ...row, mac: bytes })) }),
     struct({ valid: list(flag) }),
   ),
+  /** The key for the batches of one writer of the journal. During a rotation of the seal, its former key follows. */
+  writerKeys: define(22, 'fast', struct({ name: text }), struct({ keys: list(bytes) })),
   /** The SigV4 signing key of one day: `date` is YYYYMMDD. */
   signingKey: define(
     17,

@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { ServiceError } from '../../core/errors.ts';
 import { MIB } from '../../core/lru-cache.ts';
 import { envelopeIncludes } from '../../platform/audit/entry.ts';
-import type { PostgresJournal } from '../../platform/audit/postgres/journal.ts';
+import type { BlockJournal } from '../../platform/audit/journal/journal.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import {
   count,
@@ -45,7 +45,7 @@ export type JournalQuery = Omit<ValueOf<typeof input>, 'Token'>;
 export type JournalPage = ValueOf<typeof output>;
 
 /** Returns a page of the journal in PostgreSQL, for the commands that otherwise read its files. */
-export const readJournal = (journal: PostgresJournal, token: string, stopping: AbortSignal) =>
+export const readJournal = (journal: BlockJournal, token: string, stopping: AbortSignal) =>
   operatorOperation({
     name: 'ReadJournal',
     input,
@@ -66,7 +66,7 @@ export const readJournal = (journal: PostgresJournal, token: string, stopping: A
     },
   });
 
-async function readPage(journal: PostgresJournal, { From, To = Infinity, Since }: JournalQuery) {
+async function readPage(journal: BlockJournal, { From, To = Infinity, Since }: JournalQuery) {
   await journal.catchUp();
   const { first: First, size: Size } = journal;
   const Entries: JournalPage['Entries'][number][] = [];

@@ -1,7 +1,5 @@
 /** Connects the tree over the journal with a node's store, engine and retention. */
 
-import type { FileJournal } from '../../platform/audit/journal/journal.ts';
-import type { Audit } from '../../platform/audit/open-audit.ts';
 import { treeTable } from '../../platform/audit/tree-rows.ts';
 import type { Store } from '../../platform/database/contract.ts';
 import type { PostgresStore } from '../../platform/database/postgres/store.ts';
@@ -20,18 +18,15 @@ interface TreeStart extends StartContext, Pick<TreeParts, 'engine'> {
   readonly store: Store;
   readonly postgres: PostgresStore | undefined;
   readonly authenticator: RowAuthenticator;
-  readonly audit: Pick<Audit, 'checkViews'>;
   readonly events: EventParts & Pick<TreeParts, 'journal'>;
-  readonly fileJournal: FileJournal | undefined;
   readonly retention: { treeNeeds(): number };
 }
 
 /** The caller starts `lead`. Until then, checkpoints are signed only on demand. */
 export async function openServerTree(front: TreeStart): Promise<ServerTree> {
-  const { settings, live, log, closing, store, audit, events, fileJournal, retention } = front;
+  const { settings, live, log, closing, store, events, retention } = front;
   const { rows, engine, authenticator, postgres } = front;
   const leaves = new Leaves(events.journal);
-  if (fileJournal !== undefined) fileJournal.onWrite = leaves.add;
   const treeRows = await openRows(store, authenticator, { cacheRows: 1 });
   const bundles = postgres ? bundlesInDatabase(postgres.database) : bundlesInFolder(settings.data);
   const tree = new ServerTree({
@@ -43,7 +38,6 @@ export async function openServerTree(front: TreeStart): Promise<ServerTree> {
     engine,
     data: settings.data,
     witnesses: () => live.current.witnesses,
-    checkViews: audit.checkViews,
     report: (error) => log.warn('the tree of the log needs attention', { error }),
   });
   retention.treeNeeds = () => tree.needed;

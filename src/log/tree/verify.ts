@@ -14,8 +14,6 @@ import {
 
 export interface StoredLog {
   readonly readTile: ReadTile;
-  /** Whether `read` compares each body with its envelope in this process. */
-  readonly checksBodies: boolean;
   /** Yields the entries from an index on, or from the oldest that there is. */
   read(from: number): AsyncIterable<JournalEntry>;
   /** Returns the index before which retention has removed the entries. */
@@ -71,7 +69,7 @@ export async function verifyEntries(
     if (entry.index > next) await skipRemoved(entry.index);
     if (tile.index !== Math.floor(next / TILE_WIDTH)) await loadTile(Math.floor(next / TILE_WIDTH));
     checkLeaf(entry, tile.hashes);
-    if (!log.checksBodies) checkBody(entry);
+    checkBody(entry);
     onEntry(entry);
     if (entry.body.length === 0) counts.erasedBodies += 1;
     if (isLostEntry(entry)) counts.lost += 1;

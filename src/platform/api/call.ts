@@ -5,7 +5,7 @@ import type { Call, Caller, CallRecord, Signature } from '../../core/call.ts';
 import type { AccountId, Region } from '../../core/ids.ts';
 import { StepBudget } from '../../core/step-budget.ts';
 import { isConflict } from '../database/conflict.ts';
-import type { OutboxEvent } from '../database/contract.ts';
+import type { CommitEvent } from '../database/contract.ts';
 import type { RowsChange } from '../database/rows-contract.ts';
 import type { RequestBody } from './http/body-stream.ts';
 import type { Admission } from './journal-budget.ts';
@@ -32,7 +32,7 @@ export interface CallFacts {
 }
 
 /** Commits a change together with the success event of the call. */
-export type CommitCall = (call: PipelineCall, change: RowsChange) => Promise<OutboxEvent>;
+export type CommitCall = (call: PipelineCall, change: RowsChange) => Promise<CommitEvent>;
 
 const emptyRecord = (): CallRecord => ({
   owners: [],
@@ -71,7 +71,7 @@ export class PipelineCall implements Call<RowsChange> {
   /** `refused` until the call has been authorised. A `throttled` call does not run and has no event. */
   admission: Admission | 'throttled';
   /** The success event, once it is committed with the call's change. */
-  committed: OutboxEvent | undefined;
+  committed: CommitEvent | undefined;
   change: RowsChange | undefined;
   /** Whether a commit was started. It may have succeeded despite an error, so its event id must not be reused. */
   commitBegun = false;

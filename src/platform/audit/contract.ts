@@ -114,7 +114,7 @@ export interface AccountLog extends Pick<Journal, 'size' | 'catchUp'> {
   readAccount(range: AccountRange): AsyncIterable<AccountStep>;
 }
 
-/** The interface that the server needs of either journal. */
+/** The interface that the server needs of the journal. */
 export interface ServerJournal extends Journal, AccountLog {
   /** Whether other nodes append to it too. */
   readonly isShared: boolean;

@@ -6,13 +6,11 @@
  * stored list is deleted or rolled back, it is completed by rereading more of the journal.
  */
 
-import { repeat } from '../../core/repeat.ts';
 import { coalesceRuns } from '../database/coalesce-runs.ts';
 import type { Rows } from '../database/rows-contract.ts';
 import { settingTable } from '../database/table.ts';
 import type { JournalEntry, ServerJournal } from './contract.ts';
 import { entryFacts, entryTime, envelopeIncludes } from './entry.ts';
-import type { FileJournal } from './journal/journal.ts';
 
 export const DECLARATIONS_CHANGED = 'DeclarationsChanged';
 
@@ -23,91 +21,11 @@ export interface DeclarationsEntry {
   readonly time: number;
 }
 
-export interface DeclarationEntriesParts {
-  readonly rows: Pick<Rows, 'get' | 'commit'>;
-  readonly journal: Pick<FileJournal, 'read' | 'size' | 'first' | 'subscribe'>;
-  readonly node: string;
-  /** Called when the list could not be stored. Storing is retried. */
-  readonly report?: (error: Error) => void;
-}
-
 interface StoredList {
   readonly index: number;
   readonly entries: readonly DeclarationsEntry[];
 }
 const listTable = settingTable.as<StoredList>();
-
-const STORE_MS = 60_000;
-
-/** Follows the journal until it is closed, and stores the list once a minute. */
-export class DeclarationEntries {
-  readonly #parts: DeclarationEntriesParts;
-  readonly #entries: DeclarationsEntry[];
-  #index: number;
-  #stored = 0;
-  #storing: Promise<void> | undefined;
-  #unsubscribe: () => void = () => undefined;
-  readonly #stopStoring: () => void;
-
-  private constructor(parts: DeclarationEntriesParts, { index, entries }: StoredList) {
-    this.#parts = parts;
-    this.#entries = [...entries];
-    this.#index = index;
-    this.#stopStoring = repeat(STORE_MS, () => this.#store());
-  }
-
-  /** Loads and updates the list. Rejects with JournalError, StoreError, or RowError if the list is not authentic. */
-  static async open(parts: DeclarationEntriesParts): Promise<DeclarationEntries> {
-    const { rows, journal, node } = parts;
-    const stored = (await rows.get(listTable, idOf(node)))?.value ?? { index: 0, entries: [] };
-    const list = new DeclarationEntries(parts, await clampToJournal(stored, journal));
-    await list.#catchUp();
-    await list.#store();
-    return list;
-  }
-
-  /** Oldest first. */
-  get all(): readonly DeclarationsEntry[] {
-    return this.#entries;
-  }
-
-  async close(): Promise<void> {
-    this.#stopStoring();
-    this.#unsubscribe();
-    await this.#store();
-  }
-
-  async #catchUp(): Promise<void> {
-    const { journal } = this.#parts;
-    while (this.#index < journal.size)
-      for await (const entry of journal.read(this.#index)) this.#apply(entry);
-    this.#unsubscribe = journal.subscribe((entry) => this.#apply(entry));
-  }
-
-  #apply(entry: JournalEntry): void {
-    this.#index = entry.index + 1;
-    addEntry(this.#entries, entry);
-  }
-
-  /** Stores the list. Errors are reported, not thrown. */
-  #store(): Promise<void> {
-    this.#storing ??= this.#commit()
-      .catch((error) => (this.#parts.report ?? process.emitWarning)(error))
-      .finally(() => {
-        this.#storing = undefined;
-      });
-    return this.#storing;
-  }
-
-  async #commit(): Promise<void> {
-    const { rows, node } = this.#parts;
-    const value: StoredList = { index: this.#index, entries: [...this.#entries] };
-    if (value.index === this.#stored) return;
-    const id = idOf(node);
-    await rows.commit(listTable.upsert(id, await rows.get(listTable, id), value));
-    this.#stored = value.index;
-  }
-}
 
 function addEntry(entries: DeclarationsEntry[], entry: JournalEntry): void {
   const { id, time, type, name } = entryFacts(entry);
@@ -117,16 +35,16 @@ function addEntry(entries: DeclarationsEntry[], entry: JournalEntry): void {
 
 /** The list of a journal that nodes share. It reads the journal only when it is asked, and the leader stores it. */
 export class SharedDeclarationEntries {
-  readonly #rows: DeclarationEntriesParts['rows'];
+  readonly #rows: Pick<Rows, 'get' | 'commit'>;
   readonly #journal: ServerJournal;
   #list: StoredList = { index: 0, entries: [] };
 
-  constructor(rows: DeclarationEntriesParts['rows'], journal: ServerJournal) {
+  constructor(rows: Pick<Rows, 'get' | 'commit'>, journal: ServerJournal) {
     this.#rows = rows;
     this.#journal = journal;
   }
 
-  /** Oldest first. Rejects like `DeclarationEntries.open`. */
+  /** Oldest first. Rejects with JournalError, StoreError, or RowError if the list is not authentic. */
   async all(): Promise<readonly DeclarationsEntry[]> {
     await this.#update();
     return this.#list.entries;

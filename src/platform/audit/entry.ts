@@ -116,7 +116,6 @@ const OWN_TYPE = Buffer.from('"type":"LockholmEvent"');
 export const isOwnEvent = (event: { readonly envelope: Uint8Array }): boolean =>
   view(event.envelope).lastIndexOf(OWN_TYPE) !== -1;
 
-export const JOURNAL_REPAIRED = 'JournalRepaired';
 export const ENTRY_LOST = 'EntryLost';
 const LOST_NAME = Buffer.from(`"name":"${ENTRY_LOST}"`);
 /** Whether a repair has put this entry in the place of a damaged one. */

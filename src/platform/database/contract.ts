@@ -27,21 +27,19 @@ export interface Row extends RowRef {
   readonly mac: Uint8Array;
 }
 
-/** An event that is written to the outbox in the transaction of the rows that it describes. */
-export interface OutboxEvent {
+/** An event that is stored in the transaction of the rows that it describes. */
+export interface CommitEvent {
   readonly id: string;
   readonly envelope: Uint8Array;
   readonly body: Uint8Array;
   /** The events of the same call for other accounts. */
-  readonly copies?: readonly OutboxEvent[];
-}
-export interface OutboxRow extends Omit<OutboxEvent, 'copies'> {
-  /** Engine MAC over id and envelope, which names the body by its hash: outbox-row.ts. */
-  readonly mac: Uint8Array;
+  readonly copies?: readonly CommitEvent[];
 }
 
-/** Events in the form in which PostgreSQL keeps them: docs/formats/journal-postgres.md. */
+/** Events in the form in which they wait for numbering: docs/formats/journal-blocks.md, "Batches". */
 export interface LogBatch {
+  /** PostgreSQL chooses the id itself. SQLite is given one, because it shares the ids with the spool. */
+  readonly id?: bigint;
   readonly data: Uint8Array;
   readonly mac: Uint8Array;
 }
@@ -82,10 +80,10 @@ export interface StoreChange {
    * caches and the next backup read them again.
    */
   readonly announce?: readonly RowRef[];
-  readonly event?: OutboxRow;
-  /** Further events, written like `event`. */
-  readonly copies?: readonly OutboxRow[];
-  /** Replaces `event` and `copies` on PostgreSQL, where the commit writes to the journal itself. */
+  /** The journal's wrapper of the store turns this event and `copies` into `batch`. */
+  readonly event?: CommitEvent;
+  readonly copies?: readonly CommitEvent[];
+  /** The store inserts it in the transaction of the rows. */
   readonly batch?: LogBatch;
 }
 
@@ -110,7 +108,7 @@ export function isInState(
 }
 
 /** All events of a change, in the order in which they are written. */
-export const eventsOf = ({ event, copies = [] }: StoreChange): readonly OutboxRow[] =>
+export const eventsOf = ({ event, copies = [] }: StoreChange): readonly CommitEvent[] =>
   event === undefined ? copies : [event, ...copies];
 
 /** `position` counts commits in commit order, as a decimal string. */
@@ -135,7 +133,6 @@ export interface CutFacts {
   /** The earliest position that the change feed can be read from. */
   readonly feedStart: string;
   readonly schema: number;
-  readonly outbox: readonly OutboxRow[];
 }
 
 export interface StoreCut extends CutFacts {
@@ -167,9 +164,6 @@ export interface Store {
   changes(position: string, limit: number): Promise<readonly ChangeEntry[]>;
   /** Returns the position of the last commit. */
   position(): Promise<string>;
-  outbox(limit: number): Promise<readonly OutboxRow[]>;
-  /** Removes outbox rows. Their events MUST be in the journal. */
-  dropOutbox(ids: readonly string[]): Promise<void>;
   /**
    * Makes deleted rows unrecoverable from the store's files. Returns `pending` if that needs a rotation of the domain
    * key as well.
@@ -187,7 +181,7 @@ export interface Store {
  * `conflict`: a condition does not hold. `full`: the disk or quota is exhausted. `corrupt`: the files are damaged.
  * `earlier-schema`, `newer-schema`: a Lockholm whose schema this one does not read wrote the store.
  * `pruned`: see `changes`. `unavailable`: anything else; the change
- * may or may not have been applied, so reread the outbox and the rows.
+ * may or may not have been applied, so reread the rows.
  */
 export type StoreErrorCode =
   | 'conflict'

@@ -1,14 +1,15 @@
 /** Computes and verifies row MACs in the engine, because only the engine has the key. */
+import { createSecretKey } from 'node:crypto';
 import type { Engine } from '../../engine/protocol/messages.ts';
 import type { Row } from './contract.ts';
-import type { MacFacts, RowAuthenticator } from './rows-contract.ts';
+import type { LogAuthenticator, MacFacts } from './rows-contract.ts';
 
 const ROWS = 500;
 /** Half the maximum frame size. A larger row is sent in a message of its own. */
 const BYTES = 512 * 1024;
 
 /** Returns an authenticator that batches the rows of one event loop turn into messages of bounded count and size. */
-export function engineAuthenticator(engine: Engine): RowAuthenticator {
+export function engineAuthenticator(engine: Engine): LogAuthenticator {
   const macs = new QuestionBatcher(async (rows: readonly MacFacts[]) => {
     const reply = await engine.call('authenticateRows', { rows });
     // A reply is a view of a frame that is reused, so copy it.
@@ -18,7 +19,12 @@ export function engineAuthenticator(engine: Engine): RowAuthenticator {
     async (rows: readonly (MacFacts & Pick<Row, 'mac'>)[]) =>
       (await engine.call('verifyRows', { rows })).valid,
   );
-  return { authenticate: (rows) => macs.ask(rows), verify: (rows) => answers.ask(rows) };
+  return {
+    authenticate: (rows) => macs.ask(rows),
+    verify: (rows) => answers.ask(rows),
+    writerKeys: async (name) =>
+      (await engine.call('writerKeys', { name })).keys.map((key) => createSecretKey(key)),
+  };
 }
 
 interface PendingQuestion<Question, Answer> {

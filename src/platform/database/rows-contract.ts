@@ -4,8 +4,9 @@
  * skipped.
  */
 
+import type { KeyObject } from 'node:crypto';
 import type { MaybePromise } from '../../core/maybe-promise.ts';
-import type { ChangeEntry, OutboxEvent, Row, RowRange, RowRef, ScanOptions, TableName } from './contract.ts';
+import type { ChangeEntry, CommitEvent, Row, RowRange, RowRef, ScanOptions, TableName } from './contract.ts';
 
 export interface Stored<T> {
   readonly id: string;
@@ -25,7 +26,7 @@ export interface RowsChange {
   readonly expectEmpty?: readonly RowRange[];
   readonly put?: readonly (RowRef & { readonly read: ReadRow | undefined; readonly value: object })[];
   readonly delete?: readonly (RowRef & { readonly read: ReadRow | 'index-entry' })[];
-  readonly event?: OutboxEvent;
+  readonly event?: CommitEvent;
   /** Work that must succeed before the commit, such as writing a file that a row refers to. */
   readonly after?: Promise<void>;
 }
@@ -60,6 +61,11 @@ export interface RowAuthenticator {
   authenticate(rows: readonly MacFacts[]): Promise<readonly Uint8Array[]>;
   /** One answer for each row, in order. */
   verify(rows: readonly (MacFacts & Pick<Row, 'mac'>)[]): Promise<readonly boolean[]>;
+}
+
+export interface LogAuthenticator extends RowAuthenticator {
+  /** Returns the key with which a writer of the journal authenticates its batches, and then its former key, if any. */
+  writerKeys(name: string): Promise<readonly KeyObject[]>;
 }
 
 /** The entries of the change feed for one table, or `unknown` if the feed was pruned and any row may have changed. */

@@ -12,7 +12,6 @@ import {
   type TableName,
 } from './contract.ts';
 import { FeedListeners } from './feed-listeners.ts';
-import { outboxRow } from './outbox-row.ts';
 import { decodeRow, encodeContent, macText, notAuthentic, sizedRow } from './row-content.ts';
 import { type CacheLimits, RowTable } from './row-table.ts';
 import type {
@@ -119,13 +118,8 @@ class AuthenticatedRows implements FrontRows {
     }));
     for (const { table } of [...unsigned, ...(change.delete ?? []), ...(change.expect ?? [])])
       this.#table(table);
-    const events = change.event === undefined ? [] : [change.event, ...(change.event.copies ?? [])];
-    // Request all MACs in one turn of the event loop, so that they share a message to the engine.
-    const [macs, [event, ...copies]] = await Promise.all([
-      this.#authenticator.authenticate(unsigned),
-      Promise.all(events.map((each) => outboxRow(each, this.#authenticator))),
-      change.after,
-    ]);
+    const { event } = change;
+    const [macs] = await Promise.all([this.#authenticator.authenticate(unsigned), change.after]);
     const put = unsigned.map((row, i) => ({
       ...row,
       mac: macs[i] ?? missing(row),
@@ -140,7 +134,7 @@ class AuthenticatedRows implements FrontRows {
         ...(change.delete && { delete: change.delete.map(stateOf) }),
         put,
         ...(event && { event }),
-        ...(copies.length > 0 && { copies }),
+        ...(event?.copies && { copies: event.copies }),
       });
     } catch (error) {
       // After a conflict the cache was out of date; after any other failure the outcome is unknown. Evict the rows.

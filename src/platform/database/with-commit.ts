@@ -9,8 +9,6 @@ export const withCommit = (store: Store, commit: Store['commit']): Store => ({
   count: (table, prefix) => store.count(table, prefix),
   changes: (position, limit) => store.changes(position, limit),
   position: () => store.position(),
-  outbox: (limit) => store.outbox(limit),
-  dropOutbox: (ids) => store.dropOutbox(ids),
   erase: () => store.erase(),
   cut: () => store.cut(),
   close: () => store.close(),

@@ -14,9 +14,7 @@ import { accountTable } from '../../platform/auth/accounts.ts';
 import type { SessionKeys } from '../../platform/auth/session.ts';
 import { isConflict, retryConflicts } from '../../platform/database/conflict.ts';
 import type { Store } from '../../platform/database/contract.ts';
-import { engineAuthenticator } from '../../platform/database/engine-authenticator.ts';
-import { outboxRow } from '../../platform/database/outbox-row.ts';
-import type { FrontRows, RowAuthenticator, Rows } from '../../platform/database/rows-contract.ts';
+import type { FrontRows, Rows } from '../../platform/database/rows-contract.ts';
 import type { Tables } from '../../platform/database/table.ts';
 import { settingTable } from '../../platform/database/table.ts';
 import { commitWithEvent, type EventParts, encodeServerEvent } from '../../platform/service/server-event.ts';
@@ -82,7 +80,6 @@ export class Domain {
   /** The store for everything but the domain state: see token-guard.ts. */
   readonly guardedStore: Store;
   readonly #parts: DomainParts;
-  readonly #authenticator: RowAuthenticator;
   #inForce: DomainFacts | undefined;
   #rows: Rows | undefined;
   #recorded: RecordedStates | undefined;
@@ -91,7 +88,6 @@ export class Domain {
 
   constructor(parts: DomainParts) {
     this.#parts = parts;
-    this.#authenticator = engineAuthenticator(parts.engine);
     this.guardedStore = guardTokens(parts.store, this, parts.tables);
   }
 
@@ -114,7 +110,7 @@ export class Domain {
 
   /**
    * Detects a rollback of the store: rejects with DomainError if the state is older than the last one in the journal,
-   * or conflicts with it. Call it after `load`, once the outbox is journalled. If `restored` is set, the rollback is
+   * or conflicts with it. Call it after `load`, once the journal is open. If `restored` is set, the rollback is
    * deliberate, and the state is rotated to an epoch after the journal's last.
    */
   async start(rows: Rows, restored = false): Promise<void> {
@@ -209,7 +205,7 @@ export class Domain {
     });
   }
 
-  /** Drops the former row key. Every row, also in the outbox, must have a MAC under the new one. */
+  /** Drops the former row key. Every row must have a MAC under the new one. */
   retireRowKey(): Promise<DomainFacts> {
     return this.#changes.run(async () => {
       const { blob, epoch } = await this.#parts.engine.call('retireRowKey', {});
@@ -269,10 +265,10 @@ export class Domain {
     const next = { ...proposed, version: this.inForce.version + 1 };
     const at = journal.size;
     try {
-      await commitWithEvent(this.#parts, this.#event(reason, next), async (event) =>
+      await commitWithEvent(this.#parts, this.#event(reason, next), (event) =>
         store.commit({
           put: [encodeState(next, next.version)],
-          event: await outboxRow(event, this.#authenticator),
+          event,
         }),
       );
     } catch (error) {

@@ -2,10 +2,8 @@
 
 import { hash } from 'node:crypto';
 import { canonicalJson } from '../../core/canonical-json.ts';
-import { damaged } from '../../platform/audit/postgres/format.ts';
-import { hasHead } from '../../platform/audit/postgres/head.ts';
+import type { JournalStore } from '../../platform/audit/journal/store.ts';
 import type { Row, Store } from '../../platform/database/contract.ts';
-import type { PostgresStore } from '../../platform/database/postgres/store.ts';
 
 export const domainRow = { table: 'domain', id: 'state' } as const;
 
@@ -41,8 +39,8 @@ export function decodeState({ version, content }: Pick<Row, 'version' | 'content
 }
 
 /** Rejects with JournalError if the database has a journal but no domain state. */
-export async function requireStateOfJournal(postgres: PostgresStore): Promise<void> {
+export async function requireStateOfJournal(journal: JournalStore, store: Store): Promise<void> {
   // A new domain state would hide that the keys of this journal were lost.
-  if ((await hasHead(postgres.database)) && (await readState(postgres)) === undefined)
-    throw damaged('the domain state that it belongs to is missing');
+  if ((await journal.readHead()) !== undefined && (await readState(store)) === undefined)
+    throw journal.damaged('the domain state that it belongs to is missing');
 }

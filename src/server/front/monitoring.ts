@@ -20,7 +20,7 @@ export function startMonitoring(front: Monitored) {
     {
       folder: journalPath(settings.data),
       name: 'journal',
-      refused: () => front.fileJournal?.failure?.code === 'full',
+      refused: () => front.sqlite !== undefined && front.audit.journal.failure?.code === 'full',
     },
   ]);
   closing.defer(() => disks.stop());

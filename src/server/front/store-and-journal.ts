@@ -7,7 +7,7 @@
  * 3. `fenceCommits`, on a node, makes background work require the leader's term.
  * 4. `fenceSeal`, on a node, requires that the node's seal has not been rotated.
  * 5. `CommitTracker`, or `NodeCommits` on a node, notes what the backup repository does not have yet.
- * 6. `journalCommits`, on a node, writes the event to the shared journal in the same transaction.
+ * 6. `journalCommits` writes the events to the journal in the same transaction.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -16,12 +16,14 @@ import { NodeCommits } from '../../backup/nodes/node-commits.ts';
 import { CommitTracker } from '../../backup/write/commit-tracker.ts';
 import { refuseEarlierRows } from '../../convert/earlier-rows.ts';
 import { assertDefined, HOME_REGION } from '../../core/ids.ts';
-import { connectSharedJournal } from '../../log/shared-journal.ts';
+import { offerJournal } from '../../log/journal-token.ts';
 import { allTables, tables } from '../../operator/subsystems.ts';
 import { createEncoder } from '../../platform/audit/event.ts';
 import { FreshRows } from '../../platform/audit/fresh-rows/fresh-rows.ts';
-import { type Audit, openAudit } from '../../platform/audit/open-audit.ts';
-import { openSharedAudit } from '../../platform/audit/postgres/open-audit.ts';
+import { BlockJournal } from '../../platform/audit/journal/journal.ts';
+import { openLocalStore } from '../../platform/audit/journal/local/store.ts';
+import { PostgresJournalStore } from '../../platform/audit/journal/postgres-store.ts';
+import { openAudit } from '../../platform/audit/open-audit.ts';
 import { lockDataFolder } from '../../platform/database/data-lock.ts';
 import { fenceCommits, Leadership } from '../../platform/database/leader.ts';
 import { liveNodes } from '../../platform/database/nodes.ts';
@@ -40,13 +42,12 @@ const LOCK_WAIT_MS = 5_000;
 
 /** Locks the data folder, then opens its store and journal. `closing` releases all three. */
 export async function openStoreAndJournal({ settings, live, log, clock, closing }: StartContext) {
-  const { data, journalSegmentSize: segmentBytes, journalRetentionDays: retentionDays } = settings;
+  const { data, journalSegmentSize: segmentBytes } = settings;
   closing.defer(await lockDataFolder(data, 'front-lock', LOCK_WAIT_MS));
   const postgres =
     settings.store === null ? undefined : await connectToPostgres(settings.store, settings, log);
-  const database = closing.adopt(postgres ?? (await openSqliteStore(storePath(data))), (open) =>
-    open.close(),
-  );
+  const sqlite = postgres === undefined ? await openSqliteStore(storePath(data)) : undefined;
+  const database = closing.adopt(postgres ?? assertDefined(sqlite, 'store'), (open) => open.close());
   await refuseEarlierRows(database, 'the database');
   await waitForRestore(postgres, settings, log);
   const node = postgres === undefined ? await nodeName(data) : newNodeName();
@@ -55,13 +56,19 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
   // The generation of the seal is known only once the domain state is loaded.
   const sealFence: { generation?: number } = {};
   const fence = () => endedSeal(sealFence.generation);
-  if (postgres !== undefined) await requireStateOfJournal(postgres);
-  const shared = postgres && (await connectSharedJournal(postgres, { ...identity, fence }, data, closing));
+  const journalStore = postgres
+    ? new PostgresJournalStore(postgres)
+    : await openLocalStore(journalPath(data), assertDefined(sqlite, 'store'), segmentBytes);
+  const journal = closing.adopt(new BlockJournal({ ...identity, store: journalStore, fence }), (open) =>
+    open.close(),
+  );
+  if (postgres !== undefined) await requireStateOfJournal(journalStore, postgres);
+  const journalOperation = postgres && (await offerJournal(journal, data, closing));
   const refusesInOutage = () => live.current.backupOutage === 'refuse';
   const commits =
-    shared === undefined
-      ? new CommitTracker(database, tables, data, refusesInOutage)
-      : new NodeCommits(shared.journal.journalCommits(database), tables, refusesInOutage);
+    postgres === undefined
+      ? new CommitTracker(journal.journalCommits(database), tables, data, refusesInOutage)
+      : new NodeCommits(journal.journalCommits(database), tables, refusesInOutage);
   const store =
     postgres === undefined
       ? commits.store
@@ -75,30 +82,18 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
   };
   const report = (error: Error) => log.warn('the journal needs attention', { error });
   const needed = (): number =>
-    Math.min(freshRows.neededIndex, retention.treeNeeds(), shared ? retention.backupNeeds() : Infinity);
-  const parts = { ...identity, store, report, needed };
-  const inFiles =
-    shared === undefined
-      ? await openAudit({
-          ...parts,
-          folder: journalPath(data),
-          segmentBytes,
-          ...(retentionDays > 0 && { retentionDays }),
-          isRetentionPaused: () => retention.isPaused(),
-        })
-      : undefined;
-  const opened: Audit =
-    inFiles ??
-    openSharedAudit({
-      ...parts,
-      journal: assertDefined(shared, 'journal').journal,
-      leader,
-      liveNodes: async (rows) => new Set((await liveNodes(rows)).map(({ id }) => id)),
-      retentionDays: () =>
-        retention.isPaused() ? undefined : live.current.journalRetentionDays || undefined,
-    });
-  const audit = closing.adopt(opened, (open) => open.close());
-  const { journal, encodeEvent, journalled } = audit;
+    Math.min(freshRows.neededIndex, retention.treeNeeds(), retention.backupNeeds());
+  const audit = openAudit({
+    ...identity,
+    store,
+    report,
+    needed,
+    journal,
+    leader,
+    liveNodes: async (rows) => new Set([node, ...(await liveNodes(rows)).map(({ id }) => id)]),
+    retentionDays: () => (retention.isPaused() ? undefined : live.current.journalRetentionDays || undefined),
+  });
+  const { encodeEvent, journalled } = audit;
   const events = { journal, encodeEvent, journalled, clock, region: HOME_REGION };
   const freshRows: FreshRows = new FreshRows({ ...events, store, home, log }, allTables);
   return {
@@ -111,8 +106,9 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
     leader,
     sealFence,
     audit,
-    shared,
-    fileJournal: inFiles?.journal,
+    sqlite,
+    journalStore,
+    journalOperation,
     events,
     retention,
   };

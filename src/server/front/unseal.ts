@@ -3,7 +3,6 @@
 import { readFile } from 'node:fs/promises';
 import { backupTable } from '../../backup/record.ts';
 import { readPendingRestore, verifyRestored } from '../../backup/restore/pending-restore.ts';
-import { moveJournal } from '../../backup/restore/target-store.ts';
 import type { Log } from '../../core/log.ts';
 import { checkRowsAtStart, followJournal } from '../../log/check-rows.ts';
 import { openCustodians } from '../../operator/custodians/start.ts';
@@ -16,6 +15,7 @@ import { domainRow } from '../../seal/domain-keys/state-row.ts';
 import type { CallSeal } from '../../seal/state.ts';
 import { SharedSettings } from '../../settings/shared.ts';
 import type { StartContext } from '../../settings/start-context.ts';
+import { importSegmentFiles } from './convert.ts';
 import type { EnginePairs } from './engines.ts';
 import { connectEngines } from './engines.ts';
 import type { StoreAndJournal } from './store-and-journal.ts';
@@ -24,7 +24,7 @@ import type { StoreAndJournal } from './store-and-journal.ts';
 export async function unseal(
   opening: StartContext,
   pairs: EnginePairs,
-  { store, tables, postgres, sealFence, audit, events, freshRows }: StoreAndJournal,
+  { store, tables, postgres, sealFence, audit, events, freshRows, ...storage }: StoreAndJournal,
 ) {
   const { settings, live, log, closing } = opening;
   let domain: Domain | undefined;
@@ -47,8 +47,8 @@ export async function unseal(
   rows.watch({ name: domainRow.table }, () => domain.refresh());
   if (postgres !== undefined) sealFence.generation = domain.inForce.sealGeneration;
   if (restore !== undefined) await verifyRestored(restore, authenticator);
-  if (postgres !== undefined && restore?.store === 'filled')
-    await moveJournal(settings.data, postgres.database, rows, authenticator);
+  const isRestored = restore !== undefined && restore.store !== 'in-place';
+  await importSegmentFiles({ ...opening, ...storage, rows, authenticator, isRestored });
   closing.defer(() => audit.finish());
   const recovery = await audit.begin(authenticator);
   logTruncation(audit, log);
@@ -94,11 +94,9 @@ function logTruncation({ missingEntries, lastTimeFound }: Audit, log: Log): void
 }
 
 /** Logs what the last run left unfinished. */
-function logRecovery({ appended, dropped, closedSessions }: StartupRecovery, log: Log): void {
-  if (appended + dropped + closedSessions.length > 0)
+function logRecovery({ closedSessions }: StartupRecovery, log: Log): void {
+  if (closedSessions.length > 0)
     log.warn('the last run did not shut down cleanly; recovery is complete', {
-      appended,
-      dropped,
       sessionsClosed: closedSessions.length,
     });
 }

@@ -3,7 +3,7 @@
 import type { Call } from '../../core/call.ts';
 import type * as model from '../../core/shapes/sts.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
-import type { Refusals } from '../../platform/audit/views/refusals.ts';
+import type { Audit } from '../../platform/audit/open-audit.ts';
 import type { Directory } from '../../platform/auth/directory/directory.ts';
 import type { SessionKeys } from '../../platform/auth/session.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
@@ -16,7 +16,7 @@ export interface Sts {
   readonly engine: Engine;
   readonly sessionKeys: () => SessionKeys;
   readonly directory: Directory;
-  readonly refusals: Pick<Refusals, 'find'>;
+  readonly refusals: Audit['refusals'];
   /** AWS does not allow this. `--dev` does, because callers are root users by default and tested code assumes roles. */
   readonly rootMayAssumeRoles: boolean;
 }

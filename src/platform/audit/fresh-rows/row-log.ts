@@ -9,7 +9,6 @@ import type { MaybePromise } from '../../../core/maybe-promise.ts';
 import { coalesceRuns } from '../../database/coalesce-runs.ts';
 import { ignoreConflict, isConflict } from '../../database/conflict.ts';
 import type { CommitResult, Store, StoreChange, TableName } from '../../database/contract.ts';
-import { outboxRow } from '../../database/outbox-row.ts';
 import type { RowAuthenticator, TableChanges } from '../../database/rows-contract.ts';
 import type { EncodedEvent, EventFacts, ServerJournal } from '../contract.ts';
 import { type EventAccount, lockholmEvent } from '../lockholm-event.ts';
@@ -269,8 +268,7 @@ export class RowLog {
   }
 
   async #commitWith(change: StoreChange, events: readonly EncodedEvent[]): Promise<CommitResult> {
-    const own = await Promise.all(events.map((event) => outboxRow(event, this.#authenticator)));
-    return this.#parts.store.commit({ ...change, copies: [...(change.copies ?? []), ...own] });
+    return this.#parts.store.commit({ ...change, copies: [...(change.copies ?? []), ...events] });
   }
 
   /** The commit has succeeded whatever happens here. The outbox retries a failed append. */

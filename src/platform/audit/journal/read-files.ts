@@ -1,182 +1,130 @@
 /**
- * Reads a journal from its files alone, with or without a running server. It checks every hash and writes nothing. The
- * last entries may not be durable yet, so a server that is killed may not have acknowledged them.
+ * Reads the journal of a data folder from its files, with or without a running server. It writes nothing. It checks
+ * every checksum and the chain of blocks, but not the MACs, for which it has no key: only the tree shows a forgery.
  */
-
-import { readdir, stat } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { assertDefined } from '../../../core/ids.ts';
+import { storePath } from '../../files/data-files.ts';
 import { type JournalEntry, JournalError } from '../contract.ts';
-import { eventId } from '../entry.ts';
-import { isExpired } from './retention.ts';
-import { HEADER_SIZE, segmentPath, segmentsAmong } from './segment-file.ts';
-import { readSegmentIndex, type SegmentInfo } from './segment-index.ts';
-import { type SeekOffset, SegmentReader, type SegmentRecord, type Sizes } from './segment-reader.ts';
-import { isAtEnd, measureTornWrite } from './torn-write.ts';
+import { decodeBatch, type Head } from './format.ts';
+import { SegmentFiles } from './local/segments.ts';
+import { byId, readSpool } from './local/spool.ts';
+import { type HeadFile, readHeadFile } from './local/store.ts';
+import { LogReader } from './reader.ts';
+import type { WaitingBatch } from './store.ts';
+import { WriterStates } from './writers.ts';
 
 const POLL_MS = 200;
 
 export interface ReadOptions {
-  /** Entries of closed segments that ended before this time may be left out, ms since the epoch. */
+  /** Entries before this time may be left out, ms since the epoch. */
   readonly since?: number;
-  /** Continues with entries that are appended later, until the signal aborts. */
+  /** Continues with entries that are numbered later, until the signal aborts. It implies `isNumbered`. */
   readonly follow?: AbortSignal;
   /** Begins at this entry. */
   readonly from?: number;
+  /** Leaves out the events that wait for numbering. Otherwise they come last, with indexes that may still change. */
+  readonly isNumbered?: boolean;
+}
+
+/** A view of the files. It shows the journal as it was at the last `refresh`. */
+export class JournalFiles {
+  readonly #folder: string;
+  readonly #files: SegmentFiles;
+  readonly reader: LogReader;
+  #found: HeadFile | undefined;
+
+  private constructor(folder: string) {
+    this.#folder = folder;
+    this.#files = new SegmentFiles(folder, () => this.head, false);
+    const authenticator = { verify: async (rows: readonly unknown[]) => rows.map(() => true) };
+    this.reader = new LogReader({ store: this.#files, authenticator }, () => this.head);
+  }
+
+  /** Rejects with JournalError. */
+  static async open(folder: string): Promise<JournalFiles> {
+    const files = new JournalFiles(folder);
+    await files.#refresh();
+    return files;
+  }
+
+  get head(): Head {
+    return assertDefined(this.#found, 'head of the journal').head;
+  }
+
+  /** Returns the entries in order. Rejects with JournalError. */
+  async *read({ from = 0, since, follow, isNumbered }: ReadOptions = {}): AsyncGenerator<JournalEntry> {
+    const waiting = follow || isNumbered ? [] : await this.waiting();
+    let next = Math.max(from, since === undefined ? 0 : await this.reader.indexBefore(since));
+    for (;;) {
+      next = yield* this.numbered(next);
+      if (follow === undefined || !(await delay(POLL_MS, true, { signal: follow }).catch(() => false))) break;
+      await this.#refresh();
+    }
+    yield* waiting.filter(({ index }) => index >= next);
+  }
+
+  /** Yields the retained entries from `from` on, and returns the index after them. */
+  async *numbered(from: number): AsyncGenerator<JournalEntry, number> {
+    for (let next = from; ; ) {
+      next = Math.max(next, this.head.first);
+      try {
+        for await (const entry of this.reader.read(next)) {
+          yield entry;
+          next = entry.index + 1;
+        }
+        return next;
+      } catch (error) {
+        // Retention may have removed the segment since the head was read.
+        await this.#refresh();
+        if (next >= this.head.first) throw error;
+      }
+    }
+  }
+
+  /** Returns the events that have no index yet. The head is read last, so that it has those that were numbered meanwhile. */
+  async waiting(): Promise<readonly JournalEntry[]> {
+    const spooled = await readSpool(this.#folder, this.#found?.spooled ?? 0n);
+    const batches = [...spooled, ...(await committedBatches(storePath(dirname(this.#folder))))].sort(byId);
+    await this.#refresh();
+    const writers = new WriterStates(this.head);
+    return batches
+      .flatMap(({ data }) => {
+        const batch = decodeUnverified(data);
+        return batch !== undefined && writers.admit(batch.header) === 'new' ? batch.events : [];
+      })
+      .map((event, i) => ({ ...event, index: this.head.size + i }));
+  }
+
+  async #refresh(): Promise<void> {
+    const unreadable = (cause?: unknown) =>
+      new JournalError('unavailable', `There is no journal in ${this.#folder} that can be read.`, cause);
+    this.#found = await readHeadFile(this.#folder, this.#files).catch((error: unknown) => {
+      throw error instanceof JournalError ? error : unreadable(error);
+    });
+    if (this.#found === undefined) throw unreadable();
+  }
 }
 
 /** Returns the entries in order. Rejects with JournalError. */
-export async function* readJournalFiles(
-  folder: string,
-  options: ReadOptions = {},
-): AsyncGenerator<JournalEntry> {
-  let first = await firstSegment(folder, options);
-  while (first !== undefined) {
-    const isClosed: boolean = yield* readSegment(folder, first, options);
-    const here: number = first;
-    first = isClosed ? (await journalSegments(folder)).find((index) => index > here) : undefined;
-  }
+export async function* readJournalFiles(folder: string, options?: ReadOptions): AsyncGenerator<JournalEntry> {
+  yield* (await JournalFiles.open(folder)).read(options);
 }
 
-export interface LastEntries {
-  readonly entries: readonly JournalEntry[];
-  /** Index after the last entry that was read. */
-  readonly next: number;
+/** The numbered entries stay readable if the database is lost or damaged. */
+async function committedBatches(path: string): Promise<readonly WaitingBatch[]> {
+  if (!existsSync(path)) return [];
+  const { readUnverifiedBatches } = await import('../../database/sqlite/inspect.ts');
+  return Promise.try(() => readUnverifiedBatches(path)).catch(() => []);
 }
 
-/**
- * Returns the last `limit` entries that match, in order. Segments are read from the last one until there are `enough`.
- */
-export async function lastEntries(
-  folder: string,
-  matches: (entry: JournalEntry) => boolean,
-  limit: number,
-  enough = limit,
-): Promise<LastEntries> {
-  let found: JournalEntry[] = [];
-  let next = 0;
-  for (const first of (await journalSegments(folder)).toReversed()) {
-    const here: JournalEntry[] = [];
-    for await (const entry of readSegment(folder, first)) {
-      next = Math.max(next, entry.index + 1);
-      if (matches(entry) && here.push(entry) > limit) here.shift();
-    }
-    found = [...here, ...found].slice(-limit);
-    if (found.length >= enough) break;
-  }
-  return { entries: found, next };
-}
-
-/** Returns the first index of each segment, in order. Rejects with JournalError `unavailable` without a journal. */
-async function journalSegments(folder: string): Promise<readonly number[]> {
+/** The server refuses a malformed batch, and raises the alarm. */
+function decodeUnverified(data: Uint8Array) {
   try {
-    const firsts = segmentsAmong(await readdir(folder));
-    const last = firsts.at(-1);
-    // A segment that is being created has no record yet.
-    const complete = last !== undefined && (await hasHeaders(folder, last));
-    return complete ? firsts : firsts.slice(0, -1);
-  } catch (error) {
-    throw new JournalError('unavailable', `There is no journal in ${folder} that can be read.`, error);
+    return decodeBatch(data);
+  } catch {
+    return undefined;
   }
-}
-
-async function hasHeaders(folder: string, first: number): Promise<boolean> {
-  const sizes = await Promise.all(
-    (['log', 'bodies'] as const).map((kind) => stat(segmentPath(folder, first, kind)).catch(() => undefined)),
-  );
-  return sizes.every((found) => found !== undefined && found.size >= HEADER_SIZE);
-}
-
-/** Concurrent calls are journalled out of time order, but by no more than this. */
-const SLACK_MS = 3_600_000;
-
-async function firstSegment(folder: string, { from = 0, since }: ReadOptions): Promise<number | undefined> {
-  const firsts = await journalSegments(folder);
-  for (const first of firsts) {
-    const info = await readSegmentIndex(folder, first);
-    if (info === undefined || !isBefore(info, from, since)) return first;
-  }
-  return undefined;
-}
-
-const isBefore = (info: SegmentInfo, from: number, since: number | undefined): boolean =>
-  info.first + info.count <= from || (since !== undefined && info.lastTime < since - SLACK_MS);
-
-/** Yields the entries of a segment, then returns whether a later segment exists. */
-async function* readSegment(
-  folder: string,
-  first: number,
-  { from = 0, follow }: ReadOptions = {},
-): AsyncGenerator<JournalEntry, boolean> {
-  let mark: SeekOffset | undefined;
-  for (;;) {
-    // Check this before reading, because a segment is complete only once there is a later one.
-    const isClosed = (await journalSegments(folder)).some((index) => index > first);
-    let end: PartEnd;
-    try {
-      end = yield* readPart(folder, first, from, mark);
-    } catch (error) {
-      if (await isExpired(folder, first)) return true;
-      throw error;
-    }
-    if (isClosed && !end.isWhole) throw end.damage;
-    if (isClosed) return true;
-    if (!end.isWhole) await checkEnd(folder, first, end.mark);
-    if (follow === undefined || !(await poll(follow))) return false;
-    mark = end.mark;
-  }
-}
-
-interface PartEnd {
-  readonly mark: SeekOffset;
-  /** Whether both files have no data after the mark, only preallocated space. */
-  readonly isWhole: boolean;
-  readonly damage: JournalError;
-}
-
-/** Reads the records that exist now, from `mark` on. */
-async function* readPart(
-  folder: string,
-  first: number,
-  from: number,
-  mark: SeekOffset | undefined,
-): AsyncGenerator<JournalEntry, PartEnd> {
-  let sizes: Sizes = { log: 0, bodies: 0 };
-  const reader = await SegmentReader.open(folder, first, mark, () => sizes);
-  try {
-    const log = (await reader.files.log.stat()).size;
-    sizes = { log, bodies: (await reader.files.bodies.stat()).size };
-    for await (const record of reader.records()) if (record.index >= from) yield copyEntry(record);
-    return { mark: reader.mark, isWhole: await isAtEnd(reader), damage: reader.damage() };
-  } finally {
-    await reader.close();
-  }
-}
-
-/** Rejects unless the incomplete record is part of a write in progress, or of one that a kill interrupted. */
-async function checkEnd(folder: string, first: number, mark: SeekOffset): Promise<void> {
-  await delay(POLL_MS);
-  // A running server may have written during the first check, so check twice.
-  await checkRecord(folder, first, mark).catch(() => checkRecord(folder, first, mark));
-}
-
-/** Rejects unless the record is complete by now, or is a torn write. */
-async function checkRecord(folder: string, first: number, mark: SeekOffset): Promise<void> {
-  const reader = await SegmentReader.open(folder, first, mark);
-  try {
-    do {
-      if (reader.take() !== undefined) return;
-    } while (await reader.more());
-    await measureTornWrite(reader);
-  } finally {
-    await reader.close();
-  }
-}
-
-/** Resolves with false once the signal has aborted. */
-const poll = (follow: AbortSignal): Promise<boolean> =>
-  delay(POLL_MS, true, { signal: follow }).catch(() => false);
-
-function copyEntry({ index, envelope, body }: SegmentRecord): JournalEntry {
-  const kept = Buffer.from(envelope);
-  return { id: eventId(kept), envelope: kept, body: Buffer.from(body), index };
 }

@@ -8,7 +8,7 @@ import type { EncodedEvent, EventFacts, ServerJournal } from '../contract.ts';
 import { type EventAccount, lockholmEvent } from '../lockholm-event.ts';
 
 export interface RetryParts {
-  readonly journal: Pick<ServerJournal, 'append' | 'failure'> & { readonly isShared?: boolean };
+  readonly journal: Pick<ServerJournal, 'append' | 'failure'>;
   readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
   readonly home: EventAccount;
   readonly clock: Clock;
@@ -35,7 +35,7 @@ export function retryWhileFull({ journal, encodeEvent, home, clock, everyMs }: R
   };
   return repeat(everyMs ?? EVERY_MS, () => {
     if (isTrying) return;
-    if (journal.isShared ? journal.failure : journal.failure?.code === 'full') void attempt();
+    if (journal.failure) void attempt();
     else since = undefined;
   });
 }

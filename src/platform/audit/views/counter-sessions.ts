@@ -2,15 +2,15 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import type { Clock } from '../../../core/clock.ts';
 import type { EncodedEvent, EventFacts } from '../contract.ts';
-import type { FileJournal } from '../journal/journal.ts';
+import type { BlockJournal } from '../journal/journal.ts';
 import type { EventAccount } from '../lockholm-event.ts';
 import { sessionClosed, sessionOpened } from './counter-events.ts';
 import type { CountersView } from './counters.ts';
 
 export interface CounterSessionsParts {
-  readonly journal: Pick<FileJournal, 'append' | 'settled'>;
+  readonly journal: Pick<BlockJournal, 'append' | 'settled'>;
   readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
-  readonly view: Pick<CountersView, 'open' | 'counters'>;
+  readonly view: Pick<CountersView, 'counters'>;
   readonly home: EventAccount;
   readonly clock: Clock;
 }
@@ -44,19 +44,17 @@ export class CounterSessions {
 
   /**
    * Closes the sessions of a front that was killed, then opens those that engines have begun in the meantime. MUST be
-   * called after the outbox is replayed, and before any key is used. Resolves with the sessions that were closed.
+   * called before any key is used.
    */
-  async begin(): Promise<readonly string[]> {
-    const left = this.#parts.view.open.map(({ session }) => session);
+  async begin(left: readonly string[]): Promise<void> {
     for (const session of left) await this.#end(session);
     const deferred = this.#deferred ?? [];
     this.#deferred = undefined;
     await Promise.all(deferred.map((work) => work()));
-    return left;
   }
 
   /**
-   * Defers work until `begin`: engines open their sessions before the outbox, which must come first, can be replayed.
+   * Defers work until `begin`: engines open their sessions before the journal is open.
    */
   #afterBegin(work: () => Promise<void>): Promise<void> {
     if (this.#deferred === undefined) return this.#track(work());

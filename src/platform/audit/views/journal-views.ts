@@ -10,7 +10,6 @@ import { repeat } from '../../../core/repeat.ts';
 import { TlogError } from '../../../core/tlog/merkle.ts';
 import { isOwnerCopy, type JournalEntry, type ServerJournal } from '../contract.ts';
 import { type EntryFacts, entryFacts, entryTime, isLostEntry, leafHash } from '../entry.ts';
-import type { FileJournal } from '../journal/journal.ts';
 import { JOURNAL_TAMPERED } from '../lockholm-event.ts';
 import { type AccessKeyUse, AccessKeyUsesView } from './access-key-uses.ts';
 import { type CountersView, parseOpenSessions } from './counters.ts';
@@ -23,7 +22,7 @@ import type { ViewRows } from './view-rows.ts';
 
 export interface JournalViewsParts {
   readonly rows: ViewRows;
-  readonly journal: Pick<FileJournal, 'read' | 'size' | 'first'> & Partial<Pick<FileJournal, 'subscribe'>>;
+  readonly journal: Pick<ServerJournal, 'read' | 'size' | 'first'>;
   /** Set if nodes share the journal (shared-views.ts). The views then advance and flush only when they are told to. */
   readonly role?: 'leader' | 'reader';
   readonly counters: CountersView;
@@ -216,7 +215,6 @@ export class JournalViews {
     }
     this.#keyOutputs.loaded();
     this.#isCaughtUp = true;
-    journal.subscribe?.((entry) => this.#apply(entry));
   }
 
   readonly check: CheckViews = async (record, tree) => {

@@ -1,58 +1,21 @@
 /**
  * Finds the events of refused requests by request id, so that an account's administrators can look up the reason (STS
- * API reference, "DecodeAuthorizationMessage"). Only recent refusals since startup are indexed, because a full index
- * would be too expensive. The operator's `lockholm policy explain` searches the whole journal.
+ * API reference, "DecodeAuthorizationMessage"). Only the account's recent entries are searched, because a full
+ * search would be too expensive. The operator's `lockholm policy explain` searches the whole journal.
  */
 import type { Refusal } from '../../../core/call.ts';
 import { FairQueue } from '../../../core/fair-queue.ts';
 import { accountInArn } from '../../../core/ids.ts';
-import { LruCache, MIB, smallValue } from '../../../core/lru-cache.ts';
-import { type AccountLog, type EventFacts, isOwnerCopy, type JournalEntry } from '../contract.ts';
+import { type AccountLog, isOwnerCopy, type JournalEntry } from '../contract.ts';
 import { envelopeIncludes, parseEvent } from '../entry.ts';
-import type { FileJournal } from '../journal/journal.ts';
-
-/** The limit is per account, so that one account cannot evict the refusals of others. */
-const MAX_REFUSALS = 100;
-const ACCOUNT_BYTES = 24 * 1024;
-
-/** A bounded in-memory index that follows the journal from the moment it is constructed. */
-export class Refusals {
-  readonly #journal: Pick<FileJournal, 'read' | 'subscribe'>;
-  /** Indexes of entries by request id, by account. */
-  readonly #accounts = new LruCache<LruCache<number>>({ bytes: 48 * MIB, sizeOf: () => ACCOUNT_BYTES });
-
-  constructor(journal: Pick<FileJournal, 'read' | 'subscribe'>) {
-    this.#journal = journal;
-    journal.subscribe((entry) => this.#apply(entry));
-  }
-
-  /** Returns the entry of a refused request of this account, or undefined if it is not indexed. */
-  async find(account: string, requestId: string): Promise<JournalEntry | undefined> {
-    const index = this.#accounts.get(account)?.get(requestId);
-    if (index === undefined) return undefined;
-    for await (const entry of this.#journal.read(index)) return entry;
-    return undefined;
-  }
-
-  #apply(entry: JournalEntry & { readonly facts?: EventFacts }): void {
-    const { facts } = entry;
-    if (facts?.decision === undefined || !('missing' in facts.decision) || isOwnerCopy(facts)) return;
-    if (!mayKnow(facts.account, facts.decision)) return;
-    let refusals = this.#accounts.get(facts.account);
-    if (refusals === undefined) {
-      refusals = new LruCache<number>({ entries: MAX_REFUSALS, bytes: ACCOUNT_BYTES, sizeOf: smallValue });
-      this.#accounts.set(facts.account, refusals);
-    }
-    refusals.set(facts.requestId, entry.index);
-  }
-}
 
 /** The limits of one search. A block has at most 1 MiB. */
 const SEARCH_ENTRIES = 10_000;
 const SEARCH_BLOCKS = 200;
 
-/** Searches an account's recent entries instead, because any node may have refused the request. */
-export function searchRefusals(log: AccountLog): Pick<Refusals, 'find'> {
+export function searchRefusals(log: AccountLog): {
+  find(account: string, requestId: string): Promise<JournalEntry | undefined>;
+} {
   const queue = new FairQueue(1);
   const search = async (account: string, requestId: string) => {
     const range = { account, from: 0, to: log.size, since: -Infinity, until: Infinity, newestFirst: true };

@@ -1,5 +1,5 @@
 /** Group commit: a node has one statement in progress, and the changes that arrive meanwhile share the next one. */
-import { type CommitResult, eventsOf, expectedStates, type StoreChange, StoreError } from '../contract.ts';
+import { type CommitResult, expectedStates, type StoreChange, StoreError } from '../contract.ts';
 import { prefixEnd } from '../prefix.ts';
 
 /** A group ends at this many changes or characters, which bounds the time for which other nodes wait. */
@@ -98,11 +98,5 @@ function encodeChange(change: StoreChange): string {
       replaces: base64(replaces),
     })),
     batch: change.batch && { data: base64(change.batch.data), mac: base64(change.batch.mac) },
-    events: eventsOf(change).map(({ id, envelope, body, mac }) => ({
-      id,
-      envelope: base64(envelope),
-      body: base64(body),
-      mac: base64(mac),
-    })),
   });
 }

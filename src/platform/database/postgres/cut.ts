@@ -1,6 +1,6 @@
 /** A view of one instant: a REPEATABLE READ transaction (PostgreSQL manual, section 13.2.2). */
 import { checkPosition } from '../check.ts';
-import type { OutboxRow, Row, StoreCut } from '../contract.ts';
+import type { Row, StoreCut } from '../contract.ts';
 import type { Queryable, Transaction } from './database.ts';
 
 const PAGE_ROWS = 200;
@@ -29,9 +29,6 @@ export async function openCut(
     position: head.position,
     feedStart: head.pruned,
     schema: head.schema,
-    outbox: await query<OutboxRow>(
-      'SELECT event_id AS id, envelope, body, mac FROM lockholm.outbox ORDER BY seq',
-    ),
     async next(since) {
       if (since !== undefined) checkPosition(since);
       const cursor = `rows_${since ?? 'all'}`;

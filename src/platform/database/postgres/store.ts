@@ -4,7 +4,6 @@ import { checkChange, checkId, checkLimit, checkPosition, checkPrefix, checkTabl
 import {
   type ChangeEntry,
   KEEP_CHANGES,
-  type OutboxRow,
   type Row,
   type RowRef,
   type ScanOptions,
@@ -151,16 +150,6 @@ export class PostgresStore implements Store {
   /** Like a commit, this also checks the schema, and that the database is the primary and has lost nothing. */
   async position() {
     return (await this.#readHead(this.database)).position;
-  }
-
-  async outbox(limit: number) {
-    checkLimit(limit);
-    const sql = 'SELECT event_id AS id, envelope, body, mac FROM lockholm.outbox ORDER BY seq LIMIT $1';
-    return this.database.query<OutboxRow>(sql, [limit]);
-  }
-
-  async dropOutbox(ids: readonly string[]) {
-    await this.database.query('DELETE FROM lockholm.outbox WHERE event_id = ANY ($1)', [ids]);
   }
 
   /** Deleted rows stay in PostgreSQL's write-ahead log, its replicas and its backups. */

@@ -1,8 +1,9 @@
 /** Read transactions on further connections, which keep seeing one instant (sqlite.org/wal.html, section 2.2). */
 
 import { DatabaseSync } from 'node:sqlite';
-import type { CutFacts, Row } from '../contract.ts';
+import type { Row } from '../contract.ts';
 import { StoreError } from '../contract.ts';
+import type { OpenedCut } from './messages.ts';
 import { schemaOf } from './migrate.ts';
 import { Reads } from './reads.ts';
 
@@ -29,7 +30,7 @@ export class Cuts {
     this.#path = path;
   }
 
-  open(cut: number): CutFacts & { readonly cut: number } {
+  open(cut: number): OpenedCut {
     const db = new DatabaseSync(this.#path, { readOnly: true });
     try {
       db.exec('PRAGMA temp_store = MEMORY; BEGIN');
@@ -38,7 +39,7 @@ export class Cuts {
         position: reads.meta('position'),
         feedStart: reads.meta('pruned'),
         schema: schemaOf(db),
-        outbox: reads.outbox(-1),
+        batches: reads.batches(reads.batchIds()).batches,
       };
       this.#open.set(cut, { db, cursors: new Map(), closed: Promise.withResolvers() });
       return { cut, ...facts };

@@ -40,7 +40,7 @@ const rules: ReadonlyMap<number, Rule> = new Map([
   [11, corrupt],
   [FULL, { code: 'full', fatal: false, advice: 'no space is left for the store; free some and try again' }],
   [14, { code: 'unavailable', fatal: true, advice: 'the store file cannot be opened; check the folder' }],
-  [19, { code: 'conflict', fatal: false, advice: 'an event of this id is in the outbox already' }],
+  [19, { code: 'conflict', fatal: false, advice: 'a batch of this id is stored already' }],
   [26, corrupt],
 ]);
 

@@ -26,6 +26,13 @@ export function openUnverifiedRows(path: string, isLive = false): UnverifiedRows
   };
 }
 
+/** Returns the batches of commits that wait for numbering. A server may be using the store. */
+export function readUnverifiedBatches(path: string) {
+  using db = openReadOnly(path, true);
+  const reads = new Reads(db);
+  return reads.batches(reads.batchIds()).batches;
+}
+
 /**
  * Without a log beside the file, SQLite needs no locks, and would otherwise create a log (sqlite.org/uri.html). With one,
  * `readonly_shm` keeps it from rebuilding the log's index on the disk.

@@ -2,7 +2,7 @@
 
 import { chmodSync, renameSync, rmSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
-import type { OutboxRow, Row } from '../contract.ts';
+import type { Row } from '../contract.ts';
 import { openDatabase } from './database.ts';
 import { schemaOf } from './migrate.ts';
 
@@ -14,7 +14,6 @@ export function openStoreLoader(path: string) {
     'INSERT OR REPLACE INTO row (tbl, id, version, content, mac) VALUES (?, ?, ?, ?, ?)',
   );
   const remove = db.prepare('DELETE FROM row WHERE tbl = ? AND id = ?');
-  const event = db.prepare('INSERT INTO outbox (event_id, envelope, body, mac) VALUES (?, ?, ?, ?)');
   return {
     schema: schemaOf(db),
     /** Version 0 deletes the row. */
@@ -22,7 +21,6 @@ export function openStoreLoader(path: string) {
       if (version === 0) remove.run(table, id);
       else put.run(table, id, version, content, mac);
     },
-    addEvent: ({ id, envelope, body, mac }: OutboxRow): void => void event.run(id, envelope, body, mac),
     /** Commits. The change feed begins at `position`. */
     finish(position: string): void {
       db.prepare("UPDATE meta SET value = ? WHERE name IN ('position', 'pruned')").run(BigInt(position));

@@ -3,7 +3,7 @@ import type {
   ChangeEntry,
   CommitResult,
   CutFacts,
-  OutboxRow,
+  LogBatch,
   Row,
   RowRef,
   ScanOptions,
@@ -11,6 +11,16 @@ import type {
   StoreErrorCode,
   TableName,
 } from '../contract.ts';
+
+export interface BatchPage {
+  readonly batches: readonly Required<LogBatch>[];
+  /** The first id that did not fit in the page. */
+  readonly next?: bigint;
+}
+
+export interface OpenedCut extends CutFacts, Pick<BatchPage, 'batches'> {
+  readonly cut: number;
+}
 
 export interface Operations {
   get: { args: { table: TableName; id: string }; result: Row | undefined };
@@ -20,10 +30,11 @@ export interface Operations {
   commit: { args: { change: StoreChange }; result: CommitResult };
   changes: { args: { position: string; limit: number }; result: readonly ChangeEntry[] };
   position: { args: object; result: string };
-  outbox: { args: { limit: number }; result: readonly OutboxRow[] };
-  dropOutbox: { args: { ids: readonly string[] }; result: undefined };
+  batchIds: { args: object; result: readonly bigint[] };
+  batches: { args: { ids: readonly bigint[]; bytes: number }; result: BatchPage };
+  dropBatches: { args: { ids: readonly bigint[] }; result: undefined };
   erase: { args: object; result: 'erased' };
-  cut: { args: object; result: CutFacts & { cut: number } };
+  cut: { args: object; result: OpenedCut };
   readCut: { args: { cut: number; since: string | undefined }; result: readonly Row[] };
   closeCut: { args: { cut: number }; result: undefined };
   close: { args: object; result: undefined };

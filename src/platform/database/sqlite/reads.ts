@@ -3,7 +3,7 @@
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import {
   type ChangeEntry,
-  type OutboxRow,
+  type LogBatch,
   type Row,
   type RowRange,
   type ScanOptions,
@@ -11,6 +11,7 @@ import {
   type TableName,
 } from '../contract.ts';
 import { prefixEnd } from '../prefix.ts';
+import type { BatchPage } from './messages.ts';
 
 /** Greater than every text: SQLite sorts blobs after texts (sqlite.org/datatype3.html, section 4.1). */
 const NO_END = Uint8Array.of(0);
@@ -26,9 +27,10 @@ export class Reads {
   readonly #meta;
   readonly #changes;
   readonly #db: DatabaseSync;
-  #outbox: StatementSync | undefined;
+  #batchIds: StatementSync | undefined;
+  #batch: StatementSync | undefined;
 
-  /** These queries work on every schema version. The outbox query does not, so it is prepared on first use. */
+  /** These queries work on every schema version. Those for batches do not, so they are prepared on first use. */
   constructor(db: DatabaseSync) {
     this.#db = db;
     this.#get = db.prepare('SELECT id, version, content, mac FROM row WHERE tbl = ? AND id = ?');
@@ -85,12 +87,23 @@ export class Reads {
     return found.map(({ tbl, ...each }) => ({ ...each, table: tbl }));
   }
 
-  outbox(limit: number): readonly OutboxRow[] {
-    this.#outbox ??= this.#db.prepare(
-      'SELECT event_id AS id, envelope, body, mac FROM outbox ORDER BY seq LIMIT ?',
-    );
-    const found = this.#outbox.all(limit) as unknown as OutboxRow[];
-    return found.map(({ id, envelope, body, mac }) => ({ id, envelope, body, mac }));
+  batchIds(): readonly bigint[] {
+    this.#batchIds ??= this.#db.prepare('SELECT id FROM log_batch ORDER BY id', { readBigInts: true });
+    return this.#batchIds.all().map(({ id }) => id as bigint);
+  }
+
+  /** Returns those of the batches that exist, until they have `bytes`. */
+  batches(ids: readonly bigint[], bytes = Infinity): BatchPage {
+    this.#batch ??= this.#db.prepare('SELECT data, mac FROM log_batch WHERE id = ?');
+    const batches: Required<LogBatch>[] = [];
+    let left = bytes;
+    for (const id of ids) {
+      if (left <= 0) return { batches, next: id };
+      const found = this.#batch.get(id) as LogBatch | undefined;
+      if (found !== undefined) batches.push({ id, data: found.data, mac: found.mac });
+      left -= found?.data.length ?? 0;
+    }
+    return { batches };
   }
 }
 

@@ -15,7 +15,7 @@ const GROUP = 512;
 
 type Question = Exclude<Request, Write | RequestOf<'erase' | 'close'>>;
 const isWrite = (request: Request): request is Write =>
-  request.op === 'commit' || request.op === 'dropOutbox';
+  request.op === 'commit' || request.op === 'dropBatches';
 
 /** An erasure has the write lock, and a cut would keep it from emptying the log. */
 const waitsForErasure = (request: Request): boolean =>
@@ -100,8 +100,10 @@ export class Service {
         return this.#cuts.next(request.cut, request.since);
       case 'closeCut':
         return this.#cuts.close(request.cut);
-      case 'outbox':
-        return this.#reads.outbox(request.limit);
+      case 'batchIds':
+        return this.#reads.batchIds();
+      case 'batches':
+        return this.#reads.batches(request.ids, request.bytes);
     }
   }
 

@@ -5,7 +5,6 @@ import { programFile } from '../../../core/program-file.ts';
 import { checkChange, checkId, checkLimit, checkPosition, checkPrefix, checkTable } from '../check.ts';
 import {
   KEEP_CHANGES,
-  type OutboxRow,
   type RowRef,
   type ScanOptions,
   type Store,
@@ -14,7 +13,7 @@ import {
   type TableName,
 } from '../contract.ts';
 import { Channel } from './channel.ts';
-import type { WorkerOptions } from './messages.ts';
+import type { BatchPage, WorkerOptions } from './messages.ts';
 
 export interface SqliteOptions {
   /** The number of commits that the change feed retains. */
@@ -25,7 +24,7 @@ export interface SqliteOptions {
  * Opens or creates the store at `path`. Rejects with StoreError `corrupt`, `newer-schema` or, where the file's
  * owner or permissions are wrong, `unavailable`; then nothing was written.
  */
-export async function openSqliteStore(path: string, options: SqliteOptions = {}): Promise<Store> {
+export async function openSqliteStore(path: string, options: SqliteOptions = {}): Promise<SqliteStore> {
   const workerData: WorkerOptions = { path, keepChanges: options.keepChanges ?? KEEP_CHANGES };
   const channel = new Channel(
     new Worker(programFile('platform/database/sqlite/worker'), {
@@ -44,7 +43,7 @@ export async function openSqliteStore(path: string, options: SqliteOptions = {})
   return new SqliteStore(channel);
 }
 
-class SqliteStore implements Store {
+export class SqliteStore implements Store {
   readonly #channel: Channel;
   #closing: Promise<void> | undefined;
 
@@ -95,20 +94,26 @@ class SqliteStore implements Store {
     return this.#channel.call('position', {});
   }
 
-  async outbox(limit: number) {
-    checkLimit(limit);
-    return this.#channel.call('outbox', { limit });
+  /** Returns the ids of the batches that commits have inserted, in order. */
+  batchIds() {
+    return this.#channel.call('batchIds', {});
   }
 
-  dropOutbox(ids: readonly string[]) {
-    return this.#channel.call('dropOutbox', { ids });
+  /** Returns those of the batches that exist, until they have `bytes`. */
+  async batches(ids: readonly bigint[], bytes: number): Promise<BatchPage> {
+    return ids.length === 0 ? { batches: [] } : this.#channel.call('batches', { ids, bytes });
+  }
+
+  /** Their events MUST be in the journal. */
+  dropBatches(ids: readonly bigint[]) {
+    return this.#channel.call('dropBatches', { ids });
   }
 
   erase() {
     return this.#channel.call('erase', {});
   }
 
-  async cut(): Promise<StoreCut> {
+  async cut(): Promise<StoreCut & Pick<BatchPage, 'batches'>> {
     const { cut, ...facts } = await this.#channel.call('cut', {});
     return {
       ...facts,
@@ -125,21 +130,13 @@ class SqliteStore implements Store {
 
 /** Copies views out of Node's shared buffer pool, because `postMessage` would clone the whole underlying buffer. */
 function detached(change: StoreChange): StoreChange {
-  const { event, copies } = change;
+  const { event: _event, copies: _copies, batch, ...rows } = change;
   return {
-    ...change,
+    ...rows,
     put: (change.put ?? []).map((row) => ({ ...row, content: own(row.content), mac: own(row.mac) })),
-    ...(event && { event: detachedEvent(event) }),
-    ...(copies && { copies: copies.map(detachedEvent) }),
+    ...(batch && { batch: { ...batch, data: own(batch.data), mac: own(batch.mac) } }),
   };
 }
-
-const detachedEvent = ({ id, envelope, body, mac }: OutboxRow): OutboxRow => ({
-  id,
-  envelope: own(envelope),
-  body: own(body),
-  mac: own(mac),
-});
 
 const own = (bytes: Uint8Array): Uint8Array =>
   bytes.byteLength === bytes.buffer.byteLength ? bytes : new Uint8Array(bytes);

@@ -5,7 +5,6 @@
 
 import type { DatabaseSync } from 'node:sqlite';
 import {
-  eventsOf,
   expectedStates,
   isInState,
   type Row,
@@ -17,13 +16,13 @@ import { diagnose } from './failures.ts';
 import type { RequestOf } from './messages.ts';
 import type { Reads } from './reads.ts';
 
-export type Write = RequestOf<'commit'> | RequestOf<'dropOutbox'>;
+export type Write = RequestOf<'commit'> | RequestOf<'dropBatches'>;
 export type Outcome = { readonly value: unknown } | { readonly error: unknown };
 
 /** The change feed is pruned once in this many commits. */
 const PRUNE_EVERY = 1000;
 
-/** Updates the rows, the outbox and the change feed in the same transaction. */
+/** Updates the rows, the batches and the change feed in the same transaction. */
 export class Writes {
   readonly #db: DatabaseSync;
   readonly #reads: Reads;
@@ -49,8 +48,8 @@ export class Writes {
       change: prepare('INSERT INTO change (position, n, tbl, id, version) VALUES (?, ?, ?, ?, ?)'),
       meta: prepare('UPDATE meta SET value = ? WHERE name = ?'),
       prune: prepare('DELETE FROM change WHERE position <= ?'),
-      event: prepare('INSERT INTO outbox (event_id, envelope, body, mac) VALUES (?, ?, ?, ?)'),
-      drop: prepare('DELETE FROM outbox WHERE event_id = ?'),
+      batch: prepare('INSERT INTO log_batch (id, data, mac) VALUES (?, ?, ?)'),
+      drop: prepare('DELETE FROM log_batch WHERE id = ?'),
     };
   }
 
@@ -63,7 +62,7 @@ export class Writes {
       const first = group[0];
       if (first === undefined || group.length === 1 || diagnose(error, this.#path).fatal)
         return group.map(() => ({ error }));
-      // One write of the group failed (disk full, a repeated event). Run each alone, so that only that one fails.
+      // One write of the group failed (disk full, a repeated id of a batch). Run each alone, so that only that one fails.
       return group.flatMap((write) => this.apply([write]));
     }
   }
@@ -98,8 +97,8 @@ export class Writes {
       this.#statements.change.run(this.#position, n++, table, id, 0);
     for (const { table, id, mac, replaces } of change.newMacs ?? [])
       this.#statements.newMac.run(mac, table, id, replaces);
-    for (const { id, envelope, body, mac } of eventsOf(change))
-      this.#statements.event.run(id, envelope, body, mac);
+    const { batch } = change;
+    if (batch) this.#statements.batch.run(batch.id ?? null, batch.data, batch.mac);
     return { value: { position: String(this.#position) } };
   }
 
@@ -118,7 +117,7 @@ export class Writes {
     return undefined;
   }
 
-  #drop(ids: readonly string[]): Outcome {
+  #drop(ids: readonly bigint[]): Outcome {
     for (const id of ids) this.#statements.drop.run(id);
     return { value: undefined };
   }

@@ -1,0 +1,38 @@
+/** Encodes entries as the records of a segment's two files: docs/formats/journal-segments.md, "Records". */
+import type { EncodedEvent } from '../../platform/audit/contract.ts';
+import { leafHash } from '../../platform/audit/entry.ts';
+import { SALT_SIZE } from '../../platform/audit/event-buffers.ts';
+import { ERASED, FRAME_HEAD } from './frames.ts';
+import type { FileKind } from './segment-file.ts';
+import { ENVELOPE_AT } from './segment-reader.ts';
+
+type Event = Pick<EncodedEvent, 'envelope' | 'body'>;
+
+/** An erased body is written as this many zeros, because its length is no longer known. */
+const ERASED_SIZE = SALT_SIZE + 1;
+
+/** Returns the bytes that an event takes in each file. */
+export const recordSizes = ({ envelope, body }: Event): Readonly<Record<FileKind, number>> => ({
+  log: FRAME_HEAD + ENVELOPE_AT + envelope.length,
+  bodies: FRAME_HEAD + (body.length || ERASED_SIZE),
+});
+
+/** Returns the bytes of one write. `write` is the number of its first record in the segment. */
+export function encodeRecords(events: readonly Event[], write: number): Readonly<Record<FileKind, Buffer>> {
+  const allocate = (kind: FileKind) =>
+    Buffer.alloc(events.reduce((sum, event) => sum + recordSizes(event)[kind], 0));
+  const [log, bodies] = [allocate('log'), allocate('bodies')];
+  let [inLog, inBodies] = [0, 0];
+  for (const event of events) {
+    const { envelope, body } = event;
+    const at = log.writeUInt32BE(write, log.writeUInt32BE(ENVELOPE_AT + envelope.length, inLog));
+    log.set(leafHash(envelope), at);
+    log.set(envelope, at + ENVELOPE_AT);
+    const length = body.length || ERASED + ERASED_SIZE;
+    bodies.set(body, bodies.writeUInt32BE(write, bodies.writeUInt32BE(length, inBodies)));
+    const sizes = recordSizes(event);
+    inLog += sizes.log;
+    inBodies += sizes.bodies;
+  }
+  return { log, bodies };
+}

@@ -1,0 +1,39 @@
+/**
+ * The MAC of a batch: docs/formats/journal-blocks.md, "Batches". An engine derives a key for each writer, so the front
+ * computes these MACs itself, and no call waits a second time for an engine. The key authenticates nothing else.
+ */
+import { createHmac, hash, type KeyObject, timingSafeEqual } from 'node:crypto';
+import type { LogBatch } from '../../database/contract.ts';
+import type { LogAuthenticator } from '../../database/rows-contract.ts';
+import { macFacts } from './format.ts';
+
+const NAME_SIZE = 16;
+const MAC_SIZE = NAME_SIZE + 32;
+
+/** Returns the writer's name, followed by the HMAC. */
+export const batchMac = (writer: string, key: KeyObject, data: Uint8Array): Buffer =>
+  Buffer.concat([Buffer.from(writer, 'latin1'), createHmac('sha256', key).update(data).digest()]);
+
+/** Returns a writer's key for the journal `id`. During a rotation of the seal, its former key follows. */
+export const writerKeys = (authenticator: LogAuthenticator, id: string, writer: string) =>
+  authenticator.writerKeys(`${id}/${writer}`);
+
+/** Returns for each batch whether a writer of the journal `id` made it. */
+export function verifyBatches(
+  authenticator: LogAuthenticator,
+  id: string,
+  batches: readonly LogBatch[],
+): Promise<readonly boolean[]> {
+  const keys = new Map<string, Promise<readonly KeyObject[]>>();
+  const verify = async ({ data, mac }: LogBatch): Promise<boolean> => {
+    if (mac.length !== MAC_SIZE) {
+      // Nodes of commit 3af76ff0 had an engine authenticate each batch, and some may be waiting after an upgrade.
+      const facts = macFacts('log/batch', id, hash('sha256', data, 'buffer'));
+      return (await authenticator.verify([{ ...facts, mac }]))[0] === true;
+    }
+    const writer = Buffer.from(mac.subarray(0, NAME_SIZE)).toString('latin1');
+    const candidates = await keys.getOrInsertComputed(writer, () => writerKeys(authenticator, id, writer));
+    return candidates.some((key) => timingSafeEqual(batchMac(writer, key, data), mac));
+  };
+  return Promise.all(batches.map(verify));
+}

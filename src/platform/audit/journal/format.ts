@@ -1,0 +1,151 @@
+/** Batches, blocks and the head, and what their MACs cover: docs/formats/journal-blocks.md. */
+import { hash } from 'node:crypto';
+import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
+import { assertDefined } from '../../../core/ids.ts';
+import { MIB } from '../../../core/lru-cache.ts';
+import type { MacFacts, RowAuthenticator } from '../../database/rows-contract.ts';
+import type { EncodedEvent, EventFacts } from '../contract.ts';
+import { eventId } from '../entry.ts';
+import { ENVELOPE_MAX } from '../event.ts';
+import { BODY_MAX } from '../event-body.ts';
+import { SALT_SIZE } from '../event-buffers.ts';
+
+export const BATCH_MAX = 64 * MIB;
+export const BLOCK_MAX = MIB;
+const RECORD_HEAD = 8;
+const FASTEST = { params: { [constants.ZSTD_c_compressionLevel]: 1 } };
+
+/** The first byte of a Zstandard frame (RFC 8878, section 3.1.1). An uncompressed batch begins with 0. */
+const COMPRESSED = 0x28;
+
+/** An event that this process has encoded still has its facts. */
+export type LogRecord = Omit<EncodedEvent, 'copies'> & { readonly facts?: EventFacts };
+
+export interface BatchHeader {
+  readonly v: 1;
+  readonly writer: string;
+  readonly number: number;
+  readonly stored: number;
+  readonly open: readonly number[];
+  readonly base: number;
+}
+
+export interface BlockHeader {
+  readonly count: number;
+  readonly digest: string;
+  readonly previous: string;
+  readonly time: number;
+  readonly callsOnly?: true;
+}
+
+export interface WriterState {
+  readonly next: number;
+  readonly open: readonly number[];
+  readonly stored: number;
+  readonly size: number;
+  readonly time: number;
+}
+
+export interface Head {
+  readonly v: 1;
+  readonly id: string;
+  readonly name: string;
+  readonly first: number;
+  readonly size: number;
+  readonly last: string;
+  readonly lastTime: number;
+  readonly segment: number;
+  readonly segmentTime: number;
+  readonly writers: Readonly<Record<string, WriterState>>;
+  readonly horizon: number;
+  readonly tampered: number;
+  /** Set until the entries of a restore or a conversion are all there. */
+  readonly isImporting?: true | undefined;
+}
+
+export const blockFacts = (id: string, first: number, header: Uint8Array): MacFacts =>
+  macFacts('log/block', `${id}/${first}`, header);
+export const headFacts = (content: Uint8Array): MacFacts =>
+  macFacts('log/head', 'head', hash('sha256', content, 'buffer'));
+
+/** No table has a slash in its name, so no row has the same input. */
+export const macFacts = (table: string, id: string, content: Uint8Array) => ({
+  table,
+  id,
+  version: 1,
+  content,
+});
+
+export const macOf = async (authenticator: RowAuthenticator, facts: MacFacts): Promise<Uint8Array> =>
+  assertDefined((await authenticator.authenticate([facts]))[0], 'MAC');
+
+export const recordSize = ({ envelope, body }: LogRecord): number =>
+  RECORD_HEAD + envelope.length + body.length;
+
+/** Throws RangeError for an event that the journal cannot hold. */
+export function checkEventSize({ envelope, body }: LogRecord): void {
+  if (envelope.length === 0 || envelope.length > ENVELOPE_MAX)
+    throw new RangeError('an envelope has 1 to 4096 bytes');
+  if (body.length <= SALT_SIZE || body.length > BODY_MAX)
+    throw new RangeError('a body has 17 to 262144 bytes');
+}
+
+export interface Batch {
+  readonly header: BatchHeader;
+  readonly events: readonly LogRecord[];
+  /** Its size before compression. */
+  readonly bytes: number;
+}
+
+/** Throws RangeError if the events do not fit. */
+export function encodeBatch(header: BatchHeader, events: readonly LogRecord[], compresses: boolean): Buffer {
+  const text = JSON.stringify(header);
+  const bytes = packRecords(events, 4 + text.length);
+  // Compression can enlarge its input a little.
+  if (bytes.length > BATCH_MAX - MIB) throw new RangeError('the events of one call have at most 63 MiB');
+  bytes.write(text, bytes.writeUInt32BE(text.length), 'latin1');
+  return compresses ? zstdCompressSync(bytes, FASTEST) : bytes;
+}
+
+/** The MAC MUST have been verified. */
+export function decodeBatch(data: Uint8Array): Batch {
+  const bytes =
+    data[0] === COMPRESSED
+      ? zstdDecompressSync(data, { maxOutputLength: BATCH_MAX })
+      : Buffer.from(data.buffer, data.byteOffset, data.length);
+  const end = 4 + bytes.readUInt32BE(0);
+  const header = JSON.parse(bytes.toString('latin1', 4, end));
+  return { header, events: unpackRecords(bytes, end), bytes: bytes.length };
+}
+
+export const encodeBlock = (events: readonly LogRecord[]): Buffer =>
+  zstdCompressSync(packRecords(events, 0), FASTEST);
+
+/** The digest MUST have been verified. */
+export const decodeBlock = (data: Uint8Array): LogRecord[] =>
+  unpackRecords(zstdDecompressSync(data, { maxOutputLength: BLOCK_MAX }), 0);
+
+/** Leaves `start` bytes for the caller to fill. */
+function packRecords(events: readonly LogRecord[], start: number): Buffer {
+  const bytes = Buffer.allocUnsafe(events.reduce((size, event) => size + recordSize(event), start));
+  let at = start;
+  for (const { envelope, body } of events) {
+    at = bytes.writeUInt32BE(body.length, bytes.writeUInt32BE(envelope.length, at));
+    bytes.set(envelope, at);
+    bytes.set(body, at + envelope.length);
+    at += envelope.length + body.length;
+  }
+  return bytes;
+}
+
+function unpackRecords(bytes: Buffer, start: number): LogRecord[] {
+  const records: LogRecord[] = [];
+  for (let at = start; at < bytes.length; ) {
+    const bodyAt = at + RECORD_HEAD + bytes.readUInt32BE(at);
+    const end = bodyAt + bytes.readUInt32BE(at + 4);
+    const envelope = bytes.subarray(at + RECORD_HEAD, bodyAt);
+    records.push({ id: eventId(envelope), envelope, body: bytes.subarray(bodyAt, end) });
+    at = end;
+  }
+  return records;
+}

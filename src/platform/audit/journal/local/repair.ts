@@ -1,0 +1,84 @@
+/**
+ * Repairs a segment of the local store: docs/formats/journal-local.md, "Repair". It has no key, so it can keep a block
+ * only if it finds its header and MAC, and data that matches them. Other entries are replaced by placeholders.
+ */
+import { hash } from 'node:crypto';
+import type { JournalEntry } from '../../contract.ts';
+import { type BlockHeader, encodeBlock, type LogRecord } from '../format.ts';
+import { buildBlock } from '../head.ts';
+import { encodeFrame, findFrames, guessMeta } from './frames.ts';
+import { type BlockMeta, type BlockPlace, endOf, metaOf } from './segments.ts';
+
+/** So many placeholders fit in a block. */
+const LOST_PER_BLOCK = 500;
+
+export interface DamagedSegment {
+  readonly first: number;
+  /** The index after its last entry. */
+  readonly end: number;
+  /** The remains of its file, and its index if that is intact. */
+  readonly bytes: Buffer;
+  readonly index: readonly BlockPlace[];
+}
+
+export interface RepairSources {
+  /** Yields the entries of a copy of the journal from an index on. They need not be trusted. */
+  readonly copy: (from: number) => AsyncIterable<JournalEntry> | Iterable<JournalEntry>;
+  /** `time` is that of a neighbouring block, if there is one. */
+  readonly placeholder: (time: number | undefined) => LogRecord;
+}
+
+const headerOf = ({ header }: BlockMeta): BlockHeader => JSON.parse(header);
+const fits = (meta: BlockMeta, data: Buffer): boolean => hash('sha256', data) === headerOf(meta).digest;
+
+const intactFrames = (bytes: Buffer) =>
+  new Map(findFrames<BlockMeta>(bytes).map((frame) => [frame.meta.first, frame]));
+
+export function isIntact({ first, end, bytes }: Omit<DamagedSegment, 'index'>): boolean {
+  const frames = intactFrames(bytes);
+  for (let next = first; next < end; ) {
+    const frame = frames.get(next);
+    if (frame === undefined) return false;
+    next = endOf(frame.meta);
+  }
+  return true;
+}
+
+/** Returns the new content of the file, and the number of lost entries. Every entry keeps its index. */
+export async function repairSegment(segment: DamagedSegment, sources: RepairSources) {
+  const intact = intactFrames(segment.bytes);
+  const starts = [...intact.keys(), ...segment.index.map(({ first }) => first), segment.end];
+  const [neighbour] = intact.values();
+  let time = neighbour && headerOf(neighbour.meta).time;
+  const frames: Buffer[] = [];
+  let lost = 0;
+  for (let next = segment.first; next < segment.end; ) {
+    let block: { meta: BlockMeta; data: Buffer } | undefined =
+      intact.get(next) ?? (await recoverBlock(segment, next, sources));
+    if (block === undefined) {
+      const end = starts.reduce((least, each) => (each > next ? Math.min(least, each) : least), Infinity);
+      const length = Math.min(end - next, LOST_PER_BLOCK);
+      const events = Array.from({ length }, () => sources.placeholder(time));
+      const made = buildBlock(next, events, '', time ?? 0);
+      block = { meta: metaOf({ ...made, mac: Buffer.alloc(0) }), data: made.data };
+      lost += length;
+    }
+    frames.push(encodeFrame(block.meta, block.data));
+    [next, time] = [endOf(block.meta), headerOf(block.meta).time];
+  }
+  return { bytes: Buffer.concat(frames), lost };
+}
+
+async function recoverBlock({ bytes, index }: DamagedSegment, first: number, { copy }: RepairSources) {
+  const place = index.find((each) => each.first === first);
+  const { size = 0, end = 0, ...listed } = place ?? {};
+  const meta = place ? (listed as BlockMeta) : guessMeta<BlockMeta>(bytes, `{"first":${first},"header":`);
+  if (meta === undefined) return undefined;
+  const stored = bytes.subarray(end - size, end);
+  if (fits(meta, stored)) return { meta, data: stored };
+  const events: LogRecord[] = [];
+  for await (const entry of copy(first)) if (events.push(entry) === headerOf(meta).count) break;
+  // The same version of Zstandard compresses the same events to the same bytes.
+  const data = encodeBlock(events);
+  return fits(meta, data) ? { meta, data } : undefined;
+}

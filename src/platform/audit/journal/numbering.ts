@@ -1,0 +1,82 @@
+/** Gives indexes to the batches that wait in the store: docs/formats/journal-blocks.md, "Numbering". */
+import { verifyBatches } from './batch-mac.ts';
+import { type Batch, decodeBatch, type Head, type LogRecord } from './format.ts';
+import { extendLog, type LogParts, type StoredHead } from './head.ts';
+import { BATCH_PAGE_BYTES, type BatchRange, type BatchSource } from './store.ts';
+import { WriterStates } from './writers.ts';
+
+/**
+ * The batches that this process has encoded, by their bytes. If a store returns the very same object, the batch has
+ * never left the memory, and need not be verified or decoded.
+ */
+export type OwnBatches = WeakMap<Uint8Array, Batch>;
+
+export interface Tampering {
+  readonly forged: number;
+  readonly missing: number;
+}
+
+export interface SiftedPage {
+  /** The events that the journal does not have yet, in order. */
+  readonly events: LogRecord[];
+  readonly taken: bigint[];
+  readonly refused: bigint[];
+  hasOwnBatch: boolean;
+}
+
+/** Reads the first batches of a range, and leaves out those that are forged or repeated. */
+export async function siftBatches(
+  { store, authenticator }: LogParts<BatchSource>,
+  head: Head,
+  writers: WriterStates,
+  range: BatchRange,
+  own?: OwnBatches,
+): Promise<SiftedPage> {
+  const rows = await store.readBatches(range);
+  const others = rows.filter(({ data }) => !own?.has(data));
+  const valid = await verifyBatches(authenticator, head.id, others);
+  const forged = new Set(others.filter((_, i) => !valid[i]));
+  const page: SiftedPage = { events: [], taken: [], refused: [], hasOwnBatch: others.length < rows.length };
+  let bytes = 0;
+  for (const row of rows) {
+    const { id, data } = row;
+    if (bytes >= BATCH_PAGE_BYTES) break;
+    page.taken.push(id);
+    const batch = forged.has(row) ? undefined : (own?.get(data) ?? decodeBatch(data));
+    const verdict = batch && writers.admit(batch.header);
+    bytes += batch?.bytes ?? 0;
+    if (batch === undefined || verdict === 'stale') page.refused.push(id);
+    else if (verdict === 'new') for (const event of batch.events) page.events.push(event);
+  }
+  return page;
+}
+
+export interface Numbering {
+  readonly range: BatchRange;
+  /** Milliseconds since the epoch. */
+  readonly now: number;
+  readonly own: OwnBatches;
+  /** Encodes the event about tampering. */
+  readonly alarm: (found: Tampering) => LogRecord;
+}
+
+/** Numbers the first batches of a range, and returns them. Returns undefined if another node was faster. */
+export async function numberBatches(
+  parts: LogParts,
+  stored: StoredHead,
+  { range, now, own, alarm }: Numbering,
+): Promise<(SiftedPage & { readonly stored: StoredHead }) | undefined> {
+  const writers = new WriterStates(stored.head);
+  const page = await siftBatches(parts, stored.head, writers, range, own);
+  const { events, taken, refused } = page;
+  if (taken.length === 0) return undefined;
+  const found = { forged: refused.length, missing: writers.missing };
+  const isTampered = found.forged + found.missing > 0;
+  if (isTampered) events.push(alarm(found));
+  const changes = {
+    ...writers.finish(stored.head.size + events.length, now, taken.at(-1) === range[1]),
+    ...(isTampered && { tampered: now }),
+  };
+  const extended = await extendLog(parts, stored, { events, now, changes, taken, refused });
+  return extended && { ...page, stored: extended };
+}

@@ -1,0 +1,152 @@
+/** Reads numbered entries. Every block is verified, and a missing block is an error. */
+import { hash } from 'node:crypto';
+import type { RowAuthenticator } from '../../database/rows-contract.ts';
+import type { AccountRange, AccountStep, JournalEntry, ReadFilter } from '../contract.ts';
+import { entryAccount, entryTime, isLostEntry } from '../entry.ts';
+import { type BlockHeader, blockFacts, decodeBlock, type Head } from './format.ts';
+import type { BlockRow, BlockSource, HeaderRow } from './store.ts';
+
+/** One step of a search reads this many blocks. */
+const SEARCH_BLOCKS = 8;
+/** The clocks of nodes differ by less than this. */
+const SKEW_MS = 300_000;
+
+interface ReaderParts {
+  readonly store: BlockSource;
+  readonly authenticator: Pick<RowAuthenticator, 'verify'>;
+}
+
+export class LogReader {
+  readonly #parts: ReaderParts;
+  readonly #head: () => Head;
+  #segments: readonly number[] = [];
+
+  /** `head` returns the latest head that is known. */
+  constructor(parts: ReaderParts, head: () => Head) {
+    this.#parts = parts;
+    this.#head = head;
+  }
+
+  /** Returns the first index of each segment, in order. Expired segments may be among them. */
+  async segments(): Promise<readonly number[]> {
+    if (!this.#segments.includes(this.#head().segment)) this.#segments = await this.#parts.store.segments();
+    return this.#segments;
+  }
+
+  /** Yields the entries from `index` on, which MUST be retained. */
+  async *read(index: number, filter?: ReadFilter): AsyncGenerator<JournalEntry> {
+    let previous: string | undefined;
+    for (let next = index; next < this.#head().size; ) {
+      const segment = await this.#segmentOf(next);
+      const damaged = (what: string) => this.#parts.store.damaged(what, segment);
+      const rows = await this.#verified(segment, await this.#parts.store.blocksFrom(segment, next, filter));
+      if (rows.length === 0) throw damaged(`entry ${next} is missing`);
+      for (const row of rows) {
+        const { size, last } = this.#head();
+        if (next >= size) return;
+        const header = headerOf(row);
+        const end = row.first + header.count;
+        if (row.first > next || end <= next) throw damaged(`entry ${next} is missing`);
+        const link = row.isLost ? undefined : hash('sha256', row.header);
+        if (link && ((previous ?? header.previous) !== header.previous || (end === size && link !== last)))
+          throw damaged(`entry ${next} belongs to another history`);
+        if (!(link && filter && header.callsOnly))
+          yield* this.#entriesOf(segment, row).slice(next - row.first);
+        [next, previous] = [end, link];
+      }
+    }
+  }
+
+  async *readAccount(range: AccountRange): AsyncGenerator<AccountStep> {
+    const { first, size } = this.#head();
+    const segments = await this.segments();
+    const parts = segments.map((segment, i) => ({
+      segment,
+      from: Math.max(range.from, segment, first),
+      to: Math.min(range.to, segments[i + 1] ?? size, size),
+    }));
+    for (const { segment, from, to } of range.newestFirst ? parts.reverse() : parts)
+      if (from < to) yield* this.#searchSegment(segment, { ...range, from, to });
+  }
+
+  /** Returns the header of the block that has an entry. */
+  async headerAt(index: number): Promise<BlockHeader & { readonly first: number }> {
+    const segment = await this.#segmentOf(index);
+    const found = await this.#parts.store.headerAt(segment, index);
+    const [row] = await this.#verified(segment, found ? [found] : []);
+    if (row === undefined || row.first + headerOf(row).count <= index)
+      throw this.#parts.store.damaged(`entry ${index} is missing`, segment);
+    return { ...headerOf(row), first: row.first };
+  }
+
+  /** Returns an index before which all events are older than `time`. */
+  async indexBefore(time: number): Promise<number> {
+    let { first: low, size: high } = this.#head();
+    while (low < high) {
+      const block = await this.headerAt(Math.floor((low + high) / 2));
+      if (block.time < time - SKEW_MS) low = block.first + block.count;
+      else high = block.first;
+    }
+    return low;
+  }
+
+  async *#searchSegment(segment: number, range: AccountRange): AsyncGenerator<AccountStep> {
+    const { newestFirst } = range;
+    for (let { from, to } = range; from < to; ) {
+      const { firsts, stoppedAt } = await this.#parts.store.findBlocks(segment, { ...range, from, to });
+      for (let at = 0; at < firsts.length; at += SEARCH_BLOCKS)
+        yield* this.#searchBlocks(segment, firsts.slice(at, at + SEARCH_BLOCKS), { ...range, from, to });
+      if (stoppedAt === undefined) break;
+      if (newestFirst) to = Math.max(from, stoppedAt);
+      else {
+        const { first, count } = await this.headerAt(Math.max(from, stoppedAt));
+        from = Math.min(to, first + count);
+      }
+      yield { index: newestFirst ? to : from - 1 };
+    }
+    yield { index: newestFirst ? range.from : range.to - 1 };
+  }
+
+  /** Each record's own envelope decides whose it is, so a wrong index cannot reveal another account's. */
+  async *#searchBlocks(segment: number, firsts: readonly number[], range: AccountRange) {
+    const { account, from, to, since, until, newestFirst } = range;
+    const { store } = this.#parts;
+    const rows = await this.#verified(segment, await store.blocksAt(segment, firsts));
+    if (rows.length < firsts.length) throw store.damaged(`entries near ${firsts[0]} are missing`, segment);
+    for (const row of newestFirst ? rows.toReversed() : rows) {
+      const entries = this.#entriesOf(segment, row).filter(({ index }) => from <= index && index < to);
+      for (const entry of newestFirst ? entries.reverse() : entries) {
+        if (entryAccount(entry) !== account) continue;
+        const time = entryTime(entry);
+        if (since <= time && time <= until) yield { index: entry.index, entry };
+      }
+      const last = entries.at(-1);
+      if (last !== undefined) yield { index: last.index };
+    }
+  }
+
+  async #segmentOf(index: number): Promise<number> {
+    return (await this.segments()).findLast((first) => first <= index) ?? index;
+  }
+
+  async #verified<T extends HeaderRow>(segment: number, rows: readonly T[]): Promise<readonly T[]> {
+    const { id } = this.#head();
+    const signed = rows.filter(({ isLost }) => !isLost);
+    const facts = signed.map(({ first, header, mac }) => ({ ...blockFacts(id, first, header), mac }));
+    const valid = await this.#parts.authenticator.verify(facts);
+    const forged = signed.find((_, i) => !valid[i]);
+    if (forged === undefined) return rows;
+    throw this.#parts.store.damaged(`the block at entry ${forged.first} is not authentic`, segment);
+  }
+
+  /** A block without a MAC can say only that its entries are lost. */
+  #entriesOf(segment: number, row: BlockRow): JournalEntry[] {
+    const { digest, count } = headerOf(row);
+    const events = hash('sha256', row.data) === digest ? decodeBlock(row.data) : [];
+    if (events.length !== count || (row.isLost && !events.every(isLostEntry)))
+      throw this.#parts.store.damaged(`the block at entry ${row.first} was changed`, segment);
+    return events.map(({ id, envelope, body }, i) => ({ id, envelope, body, index: row.first + i }));
+  }
+}
+
+const headerOf = ({ header }: HeaderRow): BlockHeader => JSON.parse(header.toString());
