@@ -22,7 +22,6 @@ export const operationNames = [
   'AskCustody',
   'ReportCustody',
   'LookupEvents',
-  'IndexEvent',
   'HealthCheck',
 ] as const;
 export type OperationName = (typeof operationNames)[number];

@@ -37,11 +37,6 @@ const tree = new ServerTree({
 
 const cpuMicroseconds = (): number => process.cpuUsage().user + process.cpuUsage().system;
 let treeCpu = 0;
-journal.onWrite = (...write) => {
-  treeCpu -= cpuMicroseconds();
-  leaves.add(...write);
-  treeCpu += cpuMicroseconds();
-};
 const resources = [`arn:aws:kms:${REGION}:${ACCOUNT}:key/${crypto.randomUUID()}`];
 const event = () =>
   parts.encodeEvent({

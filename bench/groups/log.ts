@@ -4,10 +4,9 @@ import { createHistogram } from 'node:perf_hooks';
 import { FIRST_ACCOUNT, HOME_REGION } from '../../src/core/ids.ts';
 import { recordOf } from '../../src/platform/audit/cloudtrail.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
-import { AccountIndexBuilder } from '../../src/platform/audit/journal/account-index.ts';
-import { openJournal } from '../../src/platform/audit/journal/journal.ts';
 import { lockholmEvent } from '../../src/platform/audit/lockholm-event.ts';
 import { LogSearch } from '../../src/services/cloudtrail/search.ts';
+import { openJournal } from '../../test/support/journal.ts';
 import type { OperationName } from '../options.ts';
 import { benchPath } from '../paths.ts';
 import { logProgress, type Workbench } from '../workbench.ts';
@@ -85,21 +84,12 @@ async function firstPageTrial(bench: Workbench): Promise<Trial> {
   });
 }
 
-function indexTrial(): Trial {
-  const events = otherEvents();
-  return trial('IndexEvent', BATCH, () =>
-    new AccountIndexBuilder().addWrite(events, { index: 0, log: 0, bodies: 0 }),
-  );
-}
-
 export const log: Group = {
   name: 'log',
   yardstick: NAME,
   contenders: [NAME],
   ours: [NAME],
-  operations: ['LookupEvents', 'IndexEvent'],
-  prepare: async (bench) => [
-    ...(bench.options.operations.includes('LookupEvents') ? [await firstPageTrial(bench)] : []),
-    ...(bench.options.operations.includes('IndexEvent') ? [indexTrial()] : []),
-  ],
+  operations: ['LookupEvents'],
+  prepare: async (bench) =>
+    bench.options.operations.includes('LookupEvents') ? [await firstPageTrial(bench)] : [],
 };

@@ -109,9 +109,9 @@ export function watchRows({ log, closing, freshRows, leader }: CheckedFront): vo
 
 /** Call it after the last commit. A single server then survives the loss of its journal without an alarm. */
 export async function saveRowStates({ log, freshRows, postgres }: CheckedFront) {
-  await freshRows.log.flush();
-  if (postgres === undefined && freshRows.log.hasUnsavedChanges)
-    await freshRows.log.save().catch(notSaved(log));
+  if (postgres !== undefined) return;
+  const saveChanges = () => (freshRows.log.hasUnsavedChanges ? freshRows.log.save() : undefined);
+  await freshRows.log.catchUp().then(saveChanges).catch(notSaved(log));
 }
 
 const notSaved = (log: StartContext['log']) => (error: unknown) =>

@@ -128,7 +128,6 @@ export async function rotateSeal(
       sealFence.generation = Generation;
       await endGeneration(await open(), Generation - 1);
     }
-    await freshRows.log.flush();
     await audit.finish();
     // The entries so far cannot be verified without the former row key.
     await freshRows.log.save();

@@ -12,11 +12,11 @@ import { Pipeline } from '../../src/platform/api/pipeline.ts';
 import { type Journal, JournalError } from '../../src/platform/audit/contract.ts';
 import { type Body, type Envelope, parseBody, parseEnvelope } from '../../src/platform/audit/entry.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
-import { openJournal } from '../../src/platform/audit/journal/journal.ts';
 import { ownerAuthorizer } from '../../src/platform/auth/authorizer.ts';
 import { SigV4Verifier } from '../../src/platform/auth/sigv4/verifier.ts';
 import { signedHeaders, type ToSign } from '../auth/signing.ts';
 import { accessKeyId, account, openWorld, secret, type World } from '../auth/world.ts';
+import { openJournal } from '../support/journal.ts';
 import { Notes } from './notes-service.ts';
 import { PutBody } from './put-body.ts';
 
@@ -87,7 +87,7 @@ export async function startServer(
   const world = await openWorld();
   world.clock.ms = Date.now();
   const notes = new Notes(world.rows);
-  const journal = new Breakable(await openJournal(join(folder, 'journal'), { node: 'test' }));
+  const journal = new Breakable(await openJournal(join(folder, 'journal'), { node: 'test', isLazy: true }));
   const [logged, dropped]: [string[], string[]] = [[], []];
   const log = new JsonLog('debug', (line) => logged.push(line));
   const pipeline = new Pipeline({

@@ -1,16 +1,17 @@
 /** What happens to a server without an attacker must neither hold it nor stop its checkpoints. */
+
 import assert from 'node:assert/strict';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { ApiClient } from '../../src/cli/api-client.ts';
+import { firstRetained } from '../../src/cli/audit/journal.ts';
 import { checkLog } from '../../src/cli/audit/tenant/check.ts';
 import { fetchEvidence } from '../../src/cli/audit/tenant/fetch.ts';
 import type { Saved } from '../../src/cli/audit/tenant/saved.ts';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { DAY_MS } from '../../src/core/clock.ts';
 import { FreshRows } from '../../src/platform/audit/fresh-rows/fresh-rows.ts';
-import { readRetentionStart } from '../../src/platform/audit/journal/retention.ts';
 import { engineAuthenticator } from '../../src/platform/database/engine-authenticator.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import { defineTable, untypedTable } from '../../src/platform/database/table.ts';
@@ -94,13 +95,13 @@ test("retention, after which a tenant's check fails only if it had not seen the 
   };
   const early = await check();
   // The next check is at the start of a segment. If one ended just after it, the entries in between would expire unseen.
-  const segments = async () => (await readdir(journalPath(data))).filter((name) => name.endsWith('.log'));
+  const segments = async () => (await readdir(journalPath(data))).filter((name) => name.endsWith('.blocks'));
   while ((await segments()).length < 2) await anyCaller(server)('kms:ListKeys', {});
   const late = await check(early.saved);
   await server.stop();
   // Requests are signed with the present time, so only the server that expires entries is ahead.
   server = await startProcess({ data, args, env: { NODE_OPTIONS, CLOCK_AHEAD_MS: String(3 * DAY_MS) } });
-  while ((await readRetentionStart(journalPath(data))).first === 0) {
+  while ((await firstRetained(data)) === 0) {
     await fill();
     await requireNoAlarm(server);
   }

@@ -7,7 +7,6 @@ import { createEncoder } from '../../src/platform/audit/event.ts';
 import { ROWS_CHANGED, splitChange } from '../../src/platform/audit/fresh-rows/entries.ts';
 import { FreshRows } from '../../src/platform/audit/fresh-rows/fresh-rows.ts';
 import { ABSENT, keyOf, StateMap, stateOf } from '../../src/platform/audit/fresh-rows/state-map.ts';
-import { openJournal } from '../../src/platform/audit/journal/journal.ts';
 import { lockholmEvent } from '../../src/platform/audit/lockholm-event.ts';
 import { ignoreConflict } from '../../src/platform/database/conflict.ts';
 import { type Store, StoreError } from '../../src/platform/database/contract.ts';
@@ -17,7 +16,9 @@ import { scanAll } from '../../src/platform/database/scan-all.ts';
 import { defineTable, joinChanges, untypedTable } from '../../src/platform/database/table.ts';
 import { withCommit } from '../../src/platform/database/with-commit.ts';
 import { temporaryStore } from '../database/temporary.ts';
+import { openJournal } from '../support/journal.ts';
 import { readVectors } from '../support/vectors.ts';
+import { event } from './sample.ts';
 
 const table = defineTable<object>({ ...untypedTable('policy'), isDeciding: true });
 const macOf = ({ table: name, id, version, content }: MacFacts) =>
@@ -29,17 +30,16 @@ const authenticator: RowAuthenticator = {
 const silent = { info() {}, warn() {}, error() {} };
 
 async function setUp(t: TestContext) {
-  const { store, file, destroy } = await temporaryStore();
+  const { store: database, file, destroy } = await temporaryStore();
   const clock = { time: Date.now(), now: () => clock.time };
-  const retention = { index: 0 };
   const options = {
     node: 'n',
+    database,
     clock,
     segmentBytes: 4096,
-    retentionDays: 1,
-    needed: () => retention.index,
   };
   const journal = await openJournal(join(dirname(file), 'journal'), options);
+  const store = journal.journalCommits(database);
   t.after(async () => {
     await journal.close();
     await destroy();
@@ -47,10 +47,10 @@ async function setUp(t: TestContext) {
   const home = { account: '999999999999', region: 'us-east-1' };
   const parts = { journal, clock, home, log: silent, encodeEvent: createEncoder('n'), journalled() {} };
   /** Like a start after a kill: nothing is saved first. */
-  const start = async (through: Store = store, isRestored = false) => {
+  const start = async (through: Store = store) => {
     await journal.settled();
     const fresh = new FreshRows({ ...parts, store: through }, [table]);
-    await fresh.open(authenticator, isRestored);
+    await fresh.open(authenticator);
     fresh.mode = 'serving';
     return { fresh, rows: await openRows(fresh.store, authenticator, { cacheRows: 1 }) };
   };
@@ -62,7 +62,7 @@ async function setUp(t: TestContext) {
         lockholmEvent(ROWS_CHANGED, home, clock.now(), (await splitChange(...change))[0] ?? {}),
       ),
     );
-  return { store, journal, clock, retention, start, remove, append };
+  return { store, journal, clock, start, remove, append };
 }
 
 test('states and pages match the vectors', async (t) => {
@@ -127,23 +127,27 @@ test('a row that is missing from any page of a scan is noticed, also in a large 
   await assert.rejects(rows.commit(table.insert(ids[500] ?? '', { other: true })), /is missing/);
 });
 
-test('an old entry that is appended again does not revive its row', async (t) => {
-  const { store, journal, start } = await setUp(t);
-  const { fresh, rows } = await start();
+test('a row that is put back just after its commit is refused', async (t) => {
+  const { store, start } = await setUp(t);
+  const { rows } = await start();
   await rows.commit(table.insert('a', {}));
-  const [[event], row, stored] = [
-    await store.outbox(1),
-    await store.get(table.name, 'a'),
-    await rows.get(table, 'a'),
-  ];
-  assert(event && row && stored);
+  const [row, stored] = [await store.get(table.name, 'a'), await rows.get(table, 'a')];
+  assert(row && stored);
+  await rows.scan(table, '', { limit: 1 });
   await rows.commit(table.delete(stored));
   await store.commit({ put: [row] });
-  for (const save of [async () => undefined, fresh.log.save]) {
-    await save();
-    await journal.append(event);
-    await assert.rejects((await start()).rows.get(table, 'a'), /is revived/);
-  }
+  await assert.rejects(rows.scan(table, '', { limit: 1 }), /is revived/);
+});
+
+test('numbered changes of commit 3af76ff0 count in the order of their numbers, and once', async (t) => {
+  const { start, append } = await setUp(t);
+  for (const [sequence, state] of [
+    [2, ABSENT],
+    [1, 'old'],
+    [1, 'old'],
+  ] as const)
+    await append(authenticator, { sequence, rows: [[table.name, 'a', state]] });
+  assert.deepEqual(await (await start()).fresh.compare(), []);
 });
 
 test('an entry that is appended without the key revives no row, and is noticed', async (t) => {
@@ -177,19 +181,15 @@ test('a server that is held while it runs keeps its jobs from refused rows', asy
 test('an entry whose body is erased is noticed', async (t) => {
   const { journal, start } = await setUp(t);
   await (await start()).rows.commit(table.insert('a', {}));
-  await journal.settled();
+  await journal.catchUp();
   const entries = await Array.fromAsync(journal.read(0), (entry) => ({ ...entry, body: Buffer.alloc(0) }));
   t.mock.method(journal, 'read', () => entries);
   assert((await start()).fresh.log.isIncomplete);
 });
 
-test('only a restore reads the entries of nodes from files, so that none can be appended again', async (t) => {
-  const { store, start, append } = await setUp(t);
-  const ofNode = () => append(authenticator, { rows: [[table.name, 'a', ABSENT]] });
-  await ofNode();
-  assert(!(await start(store, true)).fresh.log.isIncomplete);
-  assert(!(await start()).fresh.log.isIncomplete);
-  await ofNode();
+test('an entry that a repair has replaced is noticed', async (t) => {
+  const { journal, start } = await setUp(t);
+  await journal.append(event({ type: 'LockholmEvent', name: 'EntryLost' }));
   assert((await start()).fresh.log.isIncomplete);
 });
 
@@ -207,15 +207,16 @@ for (const isApplied of [true, false])
   });
 
 test('the snapshot replaces expired entries, and its loss is then noticed and not saved', async (t) => {
-  const { journal, clock, retention, start, remove } = await setUp(t);
+  const { journal, clock, start, remove } = await setUp(t);
   const { fresh, rows } = await start();
   for (let i = 0; i < 40; i++) {
     await rows.commit(table.insert(String(i), {}));
-    await journal.settled();
+    await journal.catchUp();
     clock.time += DAY_MS;
     if (i === 20) await fresh.log.save();
-    retention.index = fresh.neededIndex;
   }
+  journal.keepFrom(Infinity);
+  await journal.expire(1, fresh.neededIndex);
   assert(journal.first > 0);
   const next = (await start()).fresh;
   assert.deepEqual([next.log.isIncomplete, await next.compare()], [false, []]);

@@ -5,21 +5,23 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { describe, it } from 'node:test';
-import { openJournal } from '../../src/platform/audit/journal/journal.ts';
+import { openSqliteStore, type SqliteStore } from '../../src/platform/database/sqlite/store.ts';
+import { openJournal } from '../support/journal.ts';
 import { skipWithout } from '../support/programs.ts';
 import { rounds } from '../support/random.ts';
 import { collect, NODE, temporaryFolder } from './sample.ts';
 
 const script = (name: string) => join(import.meta.dirname, 'children', name);
 
-async function idsIn(folder: string): Promise<string[]> {
-  const journal = await openJournal(folder, { node: NODE });
+async function idsIn(folder: string, database?: SqliteStore): Promise<string[]> {
+  const journal = await openJournal(folder, { node: NODE, ...(database && { database }) });
   try {
     const entries = await collect(journal.read(0));
     assert.deepEqual(
       entries.map(({ index }) => index),
       [...entries.keys()],
     );
+    assert.equal(journal.tamperedAt, 0);
     return entries.map(({ id }) => id);
   } finally {
     await journal.close();
@@ -44,7 +46,10 @@ describe('a process killed while it appends', () => {
       if (child.exitCode === null && child.signalCode === null) await once(child, 'exit');
       assert.equal(child.signalCode, 'SIGKILL');
     }
-    const found = await idsIn(folder);
+    const database = await openSqliteStore(join(folder, 'lockholm.db'));
+    const found = await idsIn(join(folder, 'journal'), database);
+    const committed = await database.scan('key', '', { limit: 100_000 }).finally(() => database.close());
+    assert(committed.length > 0 && committed.every(({ id }) => found.includes(id)));
     const held = new Set(found);
     assert.equal(held.size, found.length);
     assert(acknowledged.length >= total * 20);

@@ -1,220 +1,173 @@
+/** The journal on its local store. test/audit/postgres-journal.system.test.ts runs the same suite on PostgreSQL. */
 import assert from 'node:assert/strict';
-import { cp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { cp, readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { describe, it } from 'node:test';
-import { DAY_MS } from '../../src/core/clock.ts';
-import type { EncodedEvent, JournalEntry } from '../../src/platform/audit/contract.ts';
-import { type JournalOptions, openJournal } from '../../src/platform/audit/journal/journal.ts';
-import { readJournalFiles } from '../../src/platform/audit/journal/read-files.ts';
+import { describe, it, type TestContext } from 'node:test';
+import { entryFacts } from '../../src/platform/audit/entry.ts';
+import { encodeFrame, findFrames } from '../../src/platform/audit/journal/local/frames.ts';
+import { type BlockMeta, blocksPath } from '../../src/platform/audit/journal/local/segments.ts';
+import { openLocalStore } from '../../src/platform/audit/journal/local/store.ts';
+import { row } from '../database/fixtures.ts';
+import { temporaryStore } from '../database/temporary.ts';
+import { openJournal, type TestJournalOptions } from '../support/journal.ts';
 import { journalSuite } from './journal-suite.ts';
-import { collect, event, NODE, temporaryFolder } from './sample.ts';
+import { ACCOUNT, collect, event, NODE, temporaryFolder } from './sample.ts';
 
-const open = (folder: string, options: Partial<JournalOptions> = {}) =>
+const open = (folder: string, options: Partial<TestJournalOptions> = {}) =>
   openJournal(folder, { node: NODE, ...options });
 const ids = (entries: readonly { readonly id: string }[]) => entries.map(({ id }) => id);
 const events = (count: number) => Array.from({ length: count }, () => event());
-const START = Date.UTC(2026, 0, 1);
+const damaged = (file: string) => ({ code: 'corrupt', message: new RegExp(`${file}.*Nothing was changed`) });
+const everything = { account: ACCOUNT, from: 0, to: 99, since: 0, until: Infinity, newestFirst: true };
 
-/** Many small segments: each append of about 1 KiB starts a new one. */
-async function filled(
-  folder: string,
-  count: number,
-  options: Partial<JournalOptions> = {},
-  keepFrom = Number.POSITIVE_INFINITY,
-) {
-  const journal = await open(folder, { segmentBytes: 1024, ...options });
-  journal.keepFrom(keepFrom);
-  const written: EncodedEvent[] = [];
-  for (let day = 0; day < count; day += 1) {
-    const next = event({ time: START + day * DAY_MS });
-    await journal.append(next);
-    written.push(next);
-  }
-  return { journal, written };
+/** Writes one batch for each event, and closes the journal. */
+async function written(t: TestContext, count: number, options: Partial<TestJournalOptions> = {}) {
+  const [folder, all] = [await temporaryFolder(t), events(count)];
+  const journal = await open(folder, options);
+  for (const each of all) await journal.append(each);
+  await journal.close();
+  return { folder, all };
 }
 
-journalSuite('a journal in files', async (t) => {
-  const folder = await temporaryFolder(t);
-  return () => open(folder, { segmentBytes: 400_000 });
+async function entriesIn(folder: string, options: Partial<TestJournalOptions> = {}) {
+  const journal = await open(folder, options);
+  return collect(journal.read(0)).finally(() => journal.close());
+}
+
+journalSuite('a journal in a folder', async (t) => {
+  const [folder, { store: rows, destroy }] = [await temporaryFolder(t), await temporaryStore()];
+  t.after(destroy);
+  return { rows, openStore: () => openLocalStore(folder, rows, 400_000) };
 });
 
-describe('a journal', () => {
-  it('returns appended events in order and byte for byte, even after reopening', async (t) => {
-    const folder = await temporaryFolder(t);
-    const journal = await open(folder);
-    const written = events(300);
-    await Promise.all(written.map((each) => journal.append(each)));
-    const check = (entries: readonly JournalEntry[]) => {
-      assert.deepEqual(ids(entries), ids(written));
-      for (const [index, entry] of entries.entries()) {
-        assert.equal(entry.index, index);
-        assert(Buffer.from(entry.envelope).equals(written[index]?.envelope ?? Buffer.alloc(0)));
-        assert(Buffer.from(entry.body).equals(written[index]?.body ?? Buffer.alloc(0)));
-      }
-    };
-    check(await collect(journal.read(0)));
-    await journal.close();
-    const again = await open(folder);
-    t.after(() => again.close());
-    assert.deepEqual(again.torn, { log: 0, bodies: 0 });
-    assert.equal(again.size, 300);
-    check(await collect(again.read(0)));
-    assert.deepEqual(ids(await collect(again.read(298))), ids(written.slice(298)));
-    assert.deepEqual(await collect(again.read(300)), []);
-  });
-
-  it('notifies subscribers of each entry before its append resolves', async (t) => {
-    const journal = await open(await temporaryFolder(t));
-    t.after(() => journal.close());
-    const seen: JournalEntry[] = [];
-    const end = journal.subscribe((entry) => seen.push(entry));
-    const written = events(20);
-    const sizes = await Promise.all(written.map((each) => journal.append(each).then(() => seen.length)));
-    assert.deepEqual(ids(seen), ids(written));
-    assert.deepEqual(
-      seen.map(({ index }) => index),
-      [...written.keys()],
-    );
-    assert(sizes.every((size, position) => size > position));
-    end();
-    await journal.append(event());
-    assert.equal(seen.length, 20);
-  });
-
-  it('can be read during appends', async (t) => {
-    const journal = await open(await temporaryFolder(t), { segmentBytes: 4096 });
-    t.after(() => journal.close());
-    const written = events(50);
-    await journal.append(written[0] as EncodedEvent);
-    const found: string[] = [];
-    for await (const entry of journal.read(0)) {
-      found.push(entry.id);
-      const next = written[entry.index + 1];
-      if (next !== undefined) await journal.append(next);
+describe('the spool', () => {
+  it('keeps the batches before a torn write, wherever it was torn', async (t) => {
+    const { folder, all } = await written(t, 3, { isLazy: true });
+    const bytes = await readFile(join(folder, 'spool-a'));
+    const [, from = 0, to = 0] = findFrames(bytes).map(({ end }) => end);
+    for (const torn of [
+      ...[1, 9, 20, 700].map((size) => bytes.subarray(0, from + size)),
+      ...[from, from + 512].map((at) => Buffer.from(bytes).fill(0, at, Math.min(at + 512, to))),
+    ]) {
+      const copy = await temporaryFolder(t);
+      await cp(folder, copy, { recursive: true });
+      await writeFile(join(copy, 'spool-a'), torn);
+      assert.deepEqual(ids(await entriesIn(copy)), ids(all.slice(0, 2)));
     }
-    assert.deepEqual(found, ids(written));
   });
 
-  it('preallocates space while it is open, and releases it on close', async (t) => {
-    const folder = await temporaryFolder(t);
-    const killed = await temporaryFolder(t);
-    const journal = await open(folder);
-    const written = events(3);
-    for (const each of written) await journal.append(each);
+  it('reports a damaged batch and a forged one, and keeps those after them', async (t) => {
+    const { folder, all } = await written(t, 4, { isLazy: true });
+    const [first, , third, last] = findFrames<object>(await readFile(join(folder, 'spool-a')));
+    assert(first && third && last);
+    third.data.write('Decrypt', third.data.indexOf('Encrypt'));
+    const [a, b, c] = [first, third, last].map(({ meta, data }) => encodeFrame(meta, data));
+    await writeFile(join(folder, 'spool-a'), [a ?? '', Buffer.alloc(900, 7), b ?? '', c ?? '']);
+    const found = await entriesIn(folder);
+    assert.deepEqual(ids(found.slice(0, -1)), ids(all.toSpliced(1, 2)));
+    assert.deepEqual(found.map(entryFacts).at(-1)?.additionalEventData, { forged: 1, missing: 2 });
+    assert((await readFile(join(folder, 'refused'))).includes('Decrypt'));
+  });
+
+  it('is reused, and what is left of its earlier turns is not numbered again', async (t) => {
+    const [folder, killed] = [await temporaryFolder(t), await temporaryFolder(t)];
+    const journal = await open(folder, { isLazy: true });
+    const all = Array.from({ length: 400 }, () => event({ requestParameters: { text: 'x'.repeat(20_000) } }));
+    for (let at = 0; at < all.length; at += 20) {
+      await journal.catchUp();
+      await Promise.all(all.slice(at, at + 20).map((each) => journal.append(each)));
+    }
     await cp(folder, killed, { recursive: true });
     await journal.close();
-    for (const kind of ['log', 'bodies']) {
-      const [closed, left] = [folder, killed].map((each) => join(each, `000000000000.${kind}`));
-      const records = await readFile(closed ?? '');
-      const withRoom = await readFile(left ?? '');
-      assert.equal(records.at(-1), 0x7d);
-      assert(withRoom.equals(Buffer.concat([records, Buffer.alloc(withRoom.length - records.length)])));
-      assert(withRoom.length > records.length + 10_000);
-    }
-    assert.deepEqual(ids(await collect(readJournalFiles(killed))), ids(written));
-    const again = await open(killed);
-    t.after(() => again.close());
-    assert.deepEqual(again.torn, { log: 0, bodies: 0 });
-    await again.append(event());
-    assert.deepEqual(ids(await collect(again.read(0))).slice(0, 3), ids(written));
+    assert((await stat(join(killed, 'spool-a'))).size < 3_000_000);
+    assert.deepEqual(ids(await entriesIn(killed)), ids(all));
   });
+});
 
-  it('cannot be opened by another node', async (t) => {
-    const folder = await temporaryFolder(t);
-    await (await open(folder)).close();
-    await assert.rejects(open(folder, { node: 'node-2' }), {
-      code: 'corrupt',
-      message: /belongs to node node-1, and this is node node-2/,
+describe('an extension that was interrupted', () => {
+  for (const segmentBytes of [1, 1e6])
+    it(`before its head is undone and repeated, with segments of ${segmentBytes} bytes`, async (t) => {
+      const { folder, all } = await written(t, 2, { segmentBytes });
+      const [more, before] = [event(), await temporaryFolder(t)];
+      const journal = await open(folder, { segmentBytes, isLazy: true });
+      await journal.append(more);
+      await cp(folder, before, { recursive: true });
+      await journal.catchUp().then(() => journal.close());
+      for (const name of ['head', 'spool-a']) await cp(join(before, name), join(folder, name));
+      // The other choice of a segment must not leave the first attempt's block in sight.
+      const again = await open(folder, { segmentBytes: segmentBytes === 1 ? 1e6 : 1 });
+      const last = event();
+      await again.append(last).then(() => again.close());
+      assert.deepEqual(ids(await entriesIn(folder)), ids([...all, more, last]));
     });
-  });
 
-  it('makes its files inaccessible to other users', async (t) => {
-    const folder = join(await temporaryFolder(t), 'journal');
-    const journal = await open(folder);
-    await journal.close();
-    assert.equal((await stat(folder)).mode & 0o777, 0o700);
-    for (const name of await readdir(folder)) {
-      assert.equal((await stat(join(folder, name))).mode & 0o777, 0o600, name);
-    }
+  it('before its batches were deleted does not repeat them', async (t) => {
+    const [folder, { store: database, destroy }] = [await temporaryFolder(t), await temporaryStore()];
+    t.after(destroy);
+    const drop = t.mock.method(database, 'dropBatches', () => new Promise(() => undefined));
+    const [journal, committed] = [await open(folder, { database }), event()];
+    await journal.journalCommits(database).commit({ put: [row('a')], event: committed });
+    await journal.catchUp().then(() => journal.close());
+    drop.mock.restore();
+    assert.equal((await database.batchIds()).length, 1);
+    assert.deepEqual(ids(await entriesIn(folder, { database })), [committed.id]);
+    assert.deepEqual(await database.batchIds(), []);
   });
 });
 
 describe('segments', () => {
-  it('follow one another without a gap', async (t) => {
-    const folder = await temporaryFolder(t);
-    const { journal, written } = await filled(folder, 20);
-    assert.deepEqual(ids(await collect(journal.read(0))), ids(written));
-    assert.deepEqual(ids(await collect(journal.read(7))), ids(written.slice(7)));
+  it('have files that other users cannot read, and take less than 155 bytes for an Encrypt', async (t) => {
+    const folder = join(await temporaryFolder(t), 'journal');
+    const journal = await open(folder);
+    await Promise.all(events(1000).map((each) => journal.append(each)));
     await journal.close();
-    assert((await readdir(folder)).filter((name) => name.endsWith('.log')).length > 5);
-    const again = await open(folder, { segmentBytes: 1024 });
-    assert.deepEqual(ids(await collect(again.read(0))), ids(written));
-    await again.append(event());
-    assert.equal(again.size, 21);
-    await again.close();
+    const files = await Array.fromAsync(await readdir(folder), (name) => stat(join(folder, name)));
+    assert.deepEqual(
+      [(await stat(folder)).mode & 0o777, ...new Set(files.map(({ mode }) => mode & 0o777))],
+      [0o700, 0o600],
+    );
+    assert(files.reduce((sum, { size }) => sum + size, 0) < 155_000);
   });
 
-  it('are scanned again when their index files are lost or wrong', async (t) => {
-    const folder = await temporaryFolder(t);
-    const { journal, written } = await filled(folder, 12);
+  it('are named at a start if the first is missing, the last is damaged, or the head is older', async (t) => {
+    const { folder } = await written(t, 1, { segmentBytes: 1 });
+    const head = await readFile(join(folder, 'head'));
+    const journal = await open(folder, { segmentBytes: 1 });
+    for (const each of events(2)) await journal.append(each);
     await journal.close();
-    const indexes = (await readdir(folder)).filter((name) => name.endsWith('.idx'));
-    for (const [position, name] of indexes.entries()) {
-      const path = join(folder, name);
-      if (position % 3 === 0) await rm(path);
-      else if (position % 3 === 1) await writeFile(path, 'nonsense');
-      else await writeFile(path, (await readFile(path, 'utf8')).replace('"count":', '"count":1'));
+    for (const [name, change] of [
+      ['000000000002.blocks', (copy: string) => truncate(blocksPath(copy, 2), 500)],
+      ['000000000000.blocks', (copy: string) => rm(blocksPath(copy, 0))],
+      ['older than its segments', (copy: string) => writeFile(join(copy, 'head'), head)],
+    ] as const) {
+      const copy = await temporaryFolder(t);
+      await cp(folder, copy, { recursive: true });
+      await change(copy);
+      await assert.rejects(open(copy), damaged(name));
     }
-    const again = await open(folder);
-    t.after(() => again.close());
-    assert.deepEqual(ids(await collect(again.read(0))), ids(written));
-    const restored = (await readdir(folder)).filter((name) => name.endsWith('.idx'));
-    assert.deepEqual(restored, indexes);
   });
 
-  it('are removed when all their events are older than the retention', async (t) => {
-    const folder = await temporaryFolder(t);
-    const clock = { now: () => START + 1000 * DAY_MS };
-    const { journal, written } = await filled(folder, 20, { retentionDays: 5, clock });
-    // The clock stands far ahead: the last entry's time and a day bound what is old.
-    const kept = await collect(journal.read(0));
-    assert(kept.length >= 5 && kept.length <= 9, `${kept.length} entries were kept`);
-    assert.deepEqual(ids(kept), ids(written.slice(-kept.length)));
-    assert.equal(kept[0]?.index, journal.first);
-    assert.equal(journal.size, 20);
-    await journal.close();
-    const again = await open(folder);
-    t.after(() => again.close());
-    assert.deepEqual(ids(await collect(again.read(0))), ids(kept));
-  });
-
-  it('are kept past the retention, starting at the oldest entry still needed', async (t) => {
-    const folder = await temporaryFolder(t);
-    const { journal, written } = await filled(folder, 20, { retentionDays: 5 }, 3);
-    t.after(() => journal.close());
-    const kept = await collect(journal.read(0));
-    assert.ok(journal.first <= 3 && kept.length >= 17, `the first that is left is ${journal.first}`);
-    assert.deepEqual(ids(kept), ids(written.slice(-kept.length)));
-    journal.keepFrom(journal.size);
-    await journal.append(event({ time: START + 30 * DAY_MS }));
-    await journal.append(event({ time: START + 30 * DAY_MS }));
-    assert.ok(journal.first > 3);
-  });
-
-  it('are kept while retention is paused', async (t) => {
-    const options = { retentionDays: 5, isRetentionPaused: () => true };
-    const { journal } = await filled(await temporaryFolder(t), 20, options);
-    t.after(() => journal.close());
-    assert.equal(journal.first, 0);
-  });
-
-  it('are reported as missing unless retention removed them', async (t) => {
-    const folder = await temporaryFolder(t);
-    const { journal } = await filled(folder, 20, { retentionDays: 5 });
-    const first = String(journal.first).padStart(12, '0');
-    await journal.close();
-    await rm(join(folder, `${first}.log`));
-    await rm(join(folder, `${first}.bodies`));
-    await assert.rejects(open(folder), { code: 'corrupt', message: new RegExp(`${first}.log is missing`) });
-  });
+  for (const [what, change] of Object.entries({
+    missing: (path: string) => rm(path),
+    damaged: async (path: string) => writeFile(path, (await readFile(path)).fill(0, 500, 510)),
+    async forged(path: string) {
+      const [{ meta, data } = assert.fail()] = findFrames<BlockMeta>(await readFile(path));
+      await writeFile(
+        path,
+        encodeFrame({ ...meta, header: meta.header.replace('"time":', '"time":1') }, data),
+      );
+      await rm(path.replace('.blocks', '.index'), { force: true });
+    },
+  }))
+    for (const hasIndex of [true, false])
+      it(`are never skipped if one is ${what}, ${hasIndex ? 'with' : 'without'} its index`, async (t) => {
+        const { folder } = await written(t, 3, { segmentBytes: 1 });
+        await change(blocksPath(folder, 1));
+        if (!hasIndex) await rm(blocksPath(folder, 1, 'index'), { force: true });
+        const journal = await open(folder);
+        await assert.rejects(collect(journal.read(0)), damaged('.blocks'));
+        await assert.rejects(collect(journal.readAccount(everything)), damaged('.blocks'));
+        assert.equal((await collect(journal.read(2))).length, 1);
+        await journal.close();
+      });
 });

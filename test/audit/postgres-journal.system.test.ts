@@ -5,11 +5,11 @@ import { after, describe, it } from 'node:test';
 import { zstdCompressSync } from 'node:zlib';
 import { DAY_MS } from '../../src/core/clock.ts';
 import { rowIsAuthentic, rowMac } from '../../src/engine/rows.ts';
-import type { EncodedEvent, ServerJournal } from '../../src/platform/audit/contract.ts';
+import type { ServerJournal } from '../../src/platform/audit/contract.ts';
 import { entryFacts } from '../../src/platform/audit/entry.ts';
-import { restoreLog, snapshotLog } from '../../src/platform/audit/journal/transfer.ts';
+import { snapshotLog } from '../../src/platform/audit/journal/transfer.ts';
 import type { Queryable } from '../../src/platform/database/postgres/database.ts';
-import { HmacAuthenticator } from '../database/hmac-authenticator.ts';
+import { HmacAuthenticator, whileRotating } from '../database/hmac-authenticator.ts';
 import { startPostgres } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { journalSuite } from './journal-suite.ts';
@@ -19,7 +19,7 @@ import { ACCOUNT, collect, event } from './sample.ts';
 await requirePrograms('postgres');
 const postgres = await startPostgres();
 after(() => postgres.destroy());
-const [url, otherUrl] = [await postgres.createDatabase(), await postgres.createDatabase()];
+const url = await postgres.createDatabase();
 
 const ids = (events: readonly { readonly id: string }[]) => events.map(({ id }) => id);
 const corrupt = { name: 'JournalError', code: 'corrupt' };
@@ -32,7 +32,6 @@ const everything = {
   newestFirst: true,
 };
 const row = (id: string) => ({ table: 'setting', id, version: 1, content: Buffer.of(1), mac: Buffer.of(1) });
-const withMac = (each: EncodedEvent) => ({ ...each, mac: Buffer.of(1) });
 async function entriesOf(journal: ServerJournal) {
   await journal.catchUp();
   return collect(journal.read(0));
@@ -48,7 +47,10 @@ async function number(journal: ServerJournal, next = event()) {
   return next;
 }
 
-journalSuite('a journal in PostgreSQL', async (t) => (await emptyDatabase(t, url)).open);
+journalSuite('a journal in PostgreSQL', async (t) => {
+  const { store, journalStore } = await emptyDatabase(t, url);
+  return { rows: store, openStore: async () => journalStore() };
+});
 
 describe('nodes that share a journal', () => {
   it('number each acknowledged event once and in order, while all write, commit and number', async (t) => {
@@ -59,7 +61,7 @@ describe('nodes that share a journal', () => {
         const acknowledged: string[] = [];
         for (let step = 0; step < 30; step += 1) {
           const [journal = nodes[0], next] = [nodes[(chain + step) % 3], event()];
-          const change = { put: [row(`${step}`)], event: withMac(next) };
+          const change = { put: [row(`${step}`)], event: next };
           // Each row is created once, so most commits fail.
           if (
             step % 2 &&
@@ -85,7 +87,6 @@ describe('nodes that share a journal', () => {
       );
     for (const journal of nodes)
       assert.deepEqual([ids(await entriesOf(journal)), journal.tamperedAt], [found, 0]);
-    assert.deepEqual(await store.outbox(1), []);
   });
 
   it('keep one copy if a statement is repeated, even after the first copy was numbered', async (t) => {
@@ -254,7 +255,7 @@ describe('upkeep', () => {
   });
 
   it('drops expired partitions, but none that is needed or that a backup reads', async (t) => {
-    const { store, database, clock, open } = await emptyDatabase(t, url);
+    const { journalStore, database, clock, open } = await emptyDatabase(t, url);
     const journal = await open();
     const start = clock.time;
     for (let day = 0; day < 6; day += 1, clock.time += DAY_MS)
@@ -266,14 +267,14 @@ describe('upkeep', () => {
     await journal.expire(1, 6);
     assert.equal(journal.first, 0);
     journal.keepFrom(6);
-    const cut = await store.cut();
-    const snapshot = await snapshotLog({ database: cut, authenticator });
+    const cut = await journalStore().cut();
+    const snapshot = await snapshotLog({ store: cut.journal, authenticator });
     await journal.expire(1, 1);
     assert.deepEqual(
       [journal.first, await partitions(), (await collect(snapshot.read(0))).length],
       [1, 6, 6],
     );
-    await cut.close();
+    await cut.rows.close();
     clock.time += 100 * DAY_MS;
     await journal.expire(3, 6);
     assert.deepEqual([journal.first, await partitions()], [3, 3]);
@@ -290,14 +291,7 @@ describe('upkeep', () => {
     const written = [await number(before), event()];
     await before.append(written[1] ?? event());
     const next = new HmacAuthenticator();
-    const both = Object.assign(new HmacAuthenticator(), {
-      authenticate: (rows) => next.authenticate(rows),
-      async verify(rows) {
-        const old = await authenticator.verify(rows);
-        return (await next.verify(rows)).map((isValid, i) => isValid || old[i] === true);
-      },
-    } satisfies Partial<HmacAuthenticator>);
-    const rotating = await open(undefined, both);
+    const rotating = await open(undefined, whileRotating(authenticator, next));
     await rotating.replaceMacs(() => undefined);
     await store.commit({ put: [row(FENCE.id)] });
     await assert.rejects(before.append(event()), /the seal was rotated/);
@@ -307,36 +301,7 @@ describe('upkeep', () => {
     await assert.rejects(open(), corrupt);
   });
 
-  it('reads one instant, and restores it with the same indexes and bytes', async (t) => {
-    const [source, target] = [await emptyDatabase(t, url), await emptyDatabase(t, otherUrl)];
-    const journal = await source.open();
-    for (let day = 0; day < 4; day += 1) await number(journal, event({ time: day * DAY_MS }));
-    const pending = event({ time: 3 * DAY_MS });
-    await journal.journalCommits(source.store).commit({ put: [row('a')], event: withMac(pending) });
-    const cut = await source.store.cut();
-    await number(journal);
-    const snapshot = await snapshotLog({ database: cut, authenticator });
-    const [numbered, unnumbered] = [await collect(snapshot.read(1)), await collect(snapshot.unnumbered())];
-    await cut.close();
-    assert.deepEqual([snapshot.size, ids(unnumbered)], [4, [pending.id]]);
-    const restore = (first: number) =>
-      target.database.transaction((database) =>
-        restoreLog(
-          { database, authenticator },
-          { name: 'old', first, entries: ReadableStream.from([...numbered, ...unnumbered]) },
-        ),
-      );
-    await assert.rejects(restore(0), corrupt);
-    assert.equal(await restore(1), 5);
-    await assert.rejects(restore(1), /already has a journal/);
-    const restored = await target.open();
-    assert.deepEqual(await entriesOf(restored), (await entriesOf(journal)).slice(1, 5));
-    assert.deepEqual([restored.name, restored.first, restored.lastSegment], ['old', 1, 3]);
-    await number(restored);
-    assert.equal((await collect(restored.readAccount(everything))).filter(({ entry }) => entry).length, 5);
-  });
-
-  it('reads the vectors', async (t) => {
+  it('reads the vectors of commit 3af76ff0', async (t) => {
     const { database, create } = await emptyDatabase(t, url);
     const { rowKey, head, block, batch, events } = JSON.parse(
       readFileSync(new URL('../vectors/journal-postgres.json', import.meta.url), 'utf8'),
@@ -354,6 +319,7 @@ describe('upkeep', () => {
       {
         authenticate: async (rows) => rows.map((each) => rowMac(key, each)),
         verify: async (rows) => rows.map((each) => rowIsAuthentic(key, each, each.mac)),
+        writerKeys: async () => [],
       },
       'unused',
     );

@@ -6,7 +6,7 @@ import { DAY_MS } from '../../src/core/clock.ts';
 import type { EventFacts } from '../../src/platform/audit/contract.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
 import { lockholmEvent } from '../../src/platform/audit/lockholm-event.ts';
-import { openSharedAudit } from '../../src/platform/audit/open-audit.ts';
+import { openAudit } from '../../src/platform/audit/open-audit.ts';
 import { ISSUED, UNKNOWN_HOLDER } from '../../src/platform/audit/views/deliveries.ts';
 import { ViewRows } from '../../src/platform/audit/views/view-rows.ts';
 import { Leadership } from '../../src/platform/database/leader.ts';
@@ -33,15 +33,16 @@ async function cluster(t: TestContext) {
   async function node(name: string) {
     const [journal, encodeEvent, leader] = [create(name), createEncoder(name), new Leadership()];
     const parts = { journal, encodeEvent, leader, store, home, clock, tickMs: 2, report: () => undefined };
-    const audit = openSharedAudit({
+    const audit = openAudit({
       ...parts,
+      node: name,
       liveNodes: async () => live,
       retentionDays: () => retention.days,
     });
     const session = name.repeat(32);
     live.add(name);
     await Promise.all([audit.sessions.opened(session, 'fast'), audit.begin(authenticator)]);
-    closing.defer(() => audit.close());
+    closing.defer(() => audit.finish().then(() => journal.close()));
     const declarations = await audit.openDeclarations(await openRows(store, authenticator));
     closing.defer(() => declarations.close());
     let counter = 0;

@@ -1,10 +1,13 @@
 /** Journals on one database, as several nodes have them. */
+
 import type { TestContext } from 'node:test';
 import { createEncoder } from '../../src/platform/audit/event.ts';
 import { BlockJournal } from '../../src/platform/audit/journal/journal.ts';
+import { PostgresJournalStore } from '../../src/platform/audit/journal/postgres-store.ts';
 import { parsePostgresUrl } from '../../src/platform/database/postgres/address.ts';
-import type { Queryable } from '../../src/platform/database/postgres/database.ts';
+import type { Database, Queryable } from '../../src/platform/database/postgres/database.ts';
 import { openPostgresStore } from '../../src/platform/database/postgres/store.ts';
+import type { LogAuthenticator } from '../../src/platform/database/rows-contract.ts';
 import { HmacAuthenticator } from '../database/hmac-authenticator.ts';
 import { NODE } from './sample.ts';
 
@@ -23,12 +26,20 @@ export async function emptyDatabase(t: TestContext, url: string) {
     await store.close();
   });
   const clock = { time: Date.UTC(2026, 10, 25), now: () => clock.time };
+  const journalStore = (database: Queryable = store.database) =>
+    new PostgresJournalStore({ database: database as Database, cut: () => store.cut() });
   const create = (node = NODE, database: Queryable = store.database) =>
-    new BlockJournal({ database, clock, home, encodeEvent: createEncoder(node), fence: () => FENCE });
-  const open = async (database?: Queryable, keys = authenticator) => {
+    new BlockJournal({
+      store: journalStore(database),
+      clock,
+      home,
+      encodeEvent: createEncoder(node),
+      fence: () => FENCE,
+    });
+  const open = async (database?: Queryable, keys: LogAuthenticator = authenticator) => {
     const journal = create(NODE, database);
     await journal.open(keys, NODE);
     return journal;
   };
-  return { store, database: store.database, clock, closing, create, open };
+  return { store, database: store.database, clock, closing, create, open, journalStore };
 }

@@ -1,21 +1,23 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { readFile, rm, truncate, writeFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Writable } from 'node:stream';
 import { describe, it } from 'node:test';
+import { lastEntries } from '../../src/cli/audit/journal.ts';
 import { auditShow } from '../../src/cli/audit/show.ts';
 import { auditTail, type TailOptions } from '../../src/cli/audit/tail.ts';
 import { usersOf } from '../../src/cli/audit/who.ts';
 import type { EncodedEvent, JournalEntry } from '../../src/platform/audit/contract.ts';
-import { type FileJournal, openJournal } from '../../src/platform/audit/journal/journal.ts';
-import { lastEntries, readJournalFiles } from '../../src/platform/audit/journal/read-files.ts';
+import { readJournalFiles } from '../../src/platform/audit/journal/read-files.ts';
+import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
+import { openJournal, type TestJournal } from '../support/journal.ts';
 import { collect, event, keyArn, NODE, temporaryFolder } from './sample.ts';
 
 const open = (folder: string) => openJournal(folder, { node: NODE, segmentBytes: 3000 });
 const ids = (entries: readonly { readonly id: string }[]) => entries.map(({ id }) => id);
 
-async function fill(journal: FileJournal, count: number): Promise<EncodedEvent[]> {
+async function fill(journal: TestJournal, count: number): Promise<EncodedEvent[]> {
   const events = Array.from({ length: count }, () => event());
   for (const each of events) await journal.append(each);
   return events;
@@ -23,13 +25,14 @@ async function fill(journal: FileJournal, count: number): Promise<EncodedEvent[]
 
 describe('reading a journal from its files', () => {
   it('returns all entries of a running server, or those starting at an index', async (t) => {
-    const folder = await temporaryFolder(t);
+    const data = await temporaryFolder(t);
+    const folder = join(data, 'journal');
     const journal = await open(folder);
     t.after(() => journal.close());
     const events = await fill(journal, 20);
     assert.deepEqual(ids(await collect(readJournalFiles(folder))), ids(events));
     assert.deepEqual(ids(await collect(readJournalFiles(folder, { from: 13 }))), ids(events.slice(13)));
-    const last = await lastEntries(folder, (entry) => entry.index % 2 === 0, 6);
+    const last = await lastEntries(data, (entry) => entry.index % 2 === 0, 6);
     assert.deepEqual(
       last.entries.map(({ index }) => index),
       [8, 10, 12, 14, 16, 18],
@@ -80,20 +83,42 @@ describe('reading a journal from its files', () => {
     assert.deepEqual(ids(found), ids(events));
   });
 
-  it('skips a torn write, and refuses damaged records', async (t) => {
+  it('shows the events that wait in the spool and in the database, unless their indexes must be final', async (t) => {
+    const data = await temporaryFolder(t);
+    const [folder, database] = [join(data, 'journal'), await openSqliteStore(join(data, 'lockholm.db'))];
+    const journal = await openJournal(folder, { node: NODE, database, isLazy: true });
+    const [numbered = event(), committed = event(), appended = event()] = [];
+    await journal.append(numbered).then(journal.catchUp);
+    await journal.journalCommits(database).commit({ event: committed });
+    await journal.append(appended);
+    assert.deepEqual(ids(await collect(readJournalFiles(folder))), ids([numbered, committed, appended]));
+    assert.deepEqual(ids(await collect(readJournalFiles(folder, { isNumbered: true }))), [numbered.id]);
+    await journal.close().then(() => database.close());
+  });
+
+  it('skips a segment that expires during the read', async (t) => {
+    const folder = await temporaryFolder(t);
+    const journal = await open(folder);
+    t.after(() => journal.close());
+    const events = await fill(journal, 20);
+    const reading = readJournalFiles(folder);
+    await reading.next();
+    journal.keepFrom(Infinity);
+    await journal.expire(-1e5, 15);
+    assert.deepEqual(ids(await collect(reading)).slice(-5), ids(events.slice(15)));
+  });
+
+  it('refuses a damaged block, and a folder without a journal', async (t) => {
     const folder = await temporaryFolder(t);
     const journal = await openJournal(folder, { node: NODE });
-    const events = await fill(journal, 4);
+    await fill(journal, 4);
     await journal.close();
-    const path = join(folder, '000000000000.log');
+    const path = join(folder, '000000000000.blocks');
     const whole = await readFile(path);
-    await truncate(path, whole.length - 10);
-    assert.deepEqual(ids(await collect(readJournalFiles(folder))), ids(events.slice(0, 3)));
     const damaged = Buffer.from(whole);
     damaged[400] = (damaged[400] ?? 0) ^ 1;
     await writeFile(path, damaged);
     await assert.rejects(collect(readJournalFiles(folder)), { code: 'corrupt' });
-    await rm(path);
     await assert.rejects(collect(readJournalFiles(join(folder, 'nothing'))), { code: 'unavailable' });
   });
 });

@@ -1,4 +1,5 @@
 /** The server's disk returns other bytes of the right size. */
+
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
@@ -6,6 +7,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { verifyRepository } from '../../src/backup/verify.ts';
 import { Gmac } from '../../src/core/gcm.ts';
+import { RecentEntries } from '../../src/platform/audit/journal/recent.ts';
 import { setUp } from './fixture.ts';
 
 const PATH = 'notes/1';
@@ -40,19 +42,19 @@ for (const [name, ref] of Object.entries({
     await check();
   });
 
-for (const kind of ['log', 'bodies'])
-  test(`a damaged journal file does not displace the points that have its bytes: ${kind}`, async (t) => {
-    const { change, open, source, check } = await setUp(t);
-    await (await open()).save(true);
-    while (source.journal.lastSegment === 0) await change();
-    await (await open()).save(false);
-    const file = join(source.data, `journal/000000000000.${kind}`);
-    const bytes = await readFile(file);
-    await writeFile(file, bytes.with(300, ~bytes.readUInt8(300)));
-    await assert.rejects((await open()).save(true), /journal is damaged.*000000000000/);
-    await (await open()).save(false);
-    await check();
-    await writeFile(file, bytes);
-    await (await open()).save(true);
-    await check();
-  });
+test('a damaged journal file does not displace the points that have its bytes', async (t) => {
+  const { change, open, source, check } = await setUp(t);
+  await (await open()).save(true);
+  while (source.journal.lastSegment === 0) await change();
+  await (await open()).save(false);
+  const file = join(source.data, 'journal/000000000000.blocks');
+  const bytes = await readFile(file);
+  await writeFile(file, bytes.with(-1, ~bytes.readUInt8(bytes.length - 1)));
+  t.mock.method(RecentEntries.prototype, 'from', () => undefined);
+  await assert.rejects((await open()).save(true), /journal is damaged.*000000000000/);
+  await (await open()).save(false);
+  await check();
+  await writeFile(file, bytes);
+  await (await open()).save(true);
+  await check();
+});

@@ -209,9 +209,10 @@ test('the backup of an HSM cannot be exchanged, as for one from before a user wa
   assert.match((await restore()).losses.join(), /cluster-a.*note a is missing/);
 });
 
-test('the undone calls include one whose event had only reached the outbox', async (t) => {
+test('the undone calls include one whose event had no index yet', async (t) => {
   const { store, source, save, restore } = await withPoints(t, 1);
-  await store.commit({ event: { ...event({ name: 'DisableKey', readOnly: false }), mac: Buffer.alloc(33) } });
+  await store.commit({ event: event({ name: 'DisableKey', readOnly: false }) });
+  t.mock.method(source.journal, 'catchUp', async () => undefined);
   await save();
   const undone = (at: number) =>
     restore(at).then(() => readFile(join(source.data, 'restored/later-calls.jsonl'), 'utf8'));

@@ -1,4 +1,5 @@
 /** A store, a journal and a repository without a server, and a table that the backup code has never heard of. */
+
 import assert from 'node:assert/strict';
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -8,17 +9,20 @@ import { folderRepository, initRepository } from '../../src/backup/repository/fo
 import { guardRemovals, type UnguardedAccess } from '../../src/backup/repository/removals.ts';
 import { restoreBackup } from '../../src/backup/restore/restore.ts';
 import { verifyRepository } from '../../src/backup/verify.ts';
+import { JournalSegments } from '../../src/backup/write/journal-segments.ts';
 import { PointWriter } from '../../src/backup/write/point-writer.ts';
 import { Pruner } from '../../src/backup/write/prune.ts';
 import { readHead } from '../../src/backup/write/session.ts';
-import { type BackupSource, cutFiles } from '../../src/backup/write/source.ts';
+import type { BackupSource } from '../../src/backup/write/source.ts';
+import { readSegments } from '../../src/convert/segments/read-segments.ts';
 import { Gmac } from '../../src/core/gcm.ts';
-import { openJournal } from '../../src/platform/audit/journal/journal.ts';
-import { readJournalFiles } from '../../src/platform/audit/journal/read-files.ts';
+import { openRows } from '../../src/platform/database/rows.ts';
 import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
 import { defineTable, type FileRef, untypedTable } from '../../src/platform/database/table.ts';
 import { event, NODE, temporaryFolder } from '../audit/sample.ts';
 import { row } from '../database/fixtures.ts';
+import { temporaryStore } from '../database/temporary.ts';
+import { journalAuthenticator as authenticator, openJournal } from '../support/journal.ts';
 
 const notes = defineTable<Partial<FileRef> & { path: string }>({
   ...untypedTable('note'),
@@ -33,15 +37,20 @@ export async function setUp(t: TestContext) {
   const backup = join(data, 'repo');
   await initRepository(backup, 'repo');
   await mkdir(join(data, 'notes'));
-  const store = await openSqliteStore(join(data, 'db'), { keepChanges: 10 });
-  const journal = await openJournal(join(data, 'journal'), { node: NODE, segmentBytes: 6000 });
-  t.after(() => Promise.all([store.close(), journal.close()]));
+  const database = await openSqliteStore(join(data, 'db'), { keepChanges: 10 });
+  const journal = await openJournal(join(data, 'journal'), { node: NODE, database, segmentBytes: 6000 });
+  const store = journal.journalCommits(database);
+  // The rows of segments are kept apart, so that a test has only the commits that it makes.
+  const others = await temporaryStore();
+  const rows = await openRows(others.store, authenticator);
+  const segments = new JournalSegments({ store: journal.store, journal, rows, authenticator });
+  t.after(() => journal.close().then(() => Promise.all([store.close(), others.destroy()])));
   const clock = { time: Date.now() };
   const source = {
     data,
     store,
     journal,
-    cut: () => cutFiles(data, journal, store),
+    cut: () => segments.cut(),
     node: NODE,
     lockholm: '0',
     clock: { now: () => clock.time },
@@ -108,7 +117,7 @@ export async function setUp(t: TestContext) {
       const outcome = await restoreBackup({ backup, data: restored, tables: [notes] });
       assert.deepEqual([...damage, ...losses, ...notices, ...outcome.losses], []);
       assert.equal(await readFile(join(restored, `notes/${version}`), 'utf8'), `notes/${version}`);
-      assert.equal((await Array.fromAsync(readJournalFiles(join(restored, 'journal')))).length, version);
+      assert.equal((await Array.fromAsync(readSegments(join(restored, 'journal')))).length, version);
       await rm(restored, { recursive: true });
     },
   };

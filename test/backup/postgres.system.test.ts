@@ -1,20 +1,21 @@
 /** The parts of the backup of nodes that need no server. */
+
 import assert from 'node:assert/strict';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, type TestContext, test } from 'node:test';
-import { JournalSegments } from '../../src/backup/nodes/journal-segments.ts';
 import { accessThrough, repositoryProcess } from '../../src/backup/repository/access.ts';
 import { putFile } from '../../src/backup/repository/repository.ts';
 import { restoreBackup } from '../../src/backup/restore/restore.ts';
-import { moveJournal } from '../../src/backup/restore/target-store.ts';
+import { JournalSegments, keepSegmentHeaders } from '../../src/backup/write/journal-segments.ts';
+import { convertJournal } from '../../src/convert/journal.ts';
+import { readSegments } from '../../src/convert/segments/read-segments.ts';
 import { DAY_MS } from '../../src/core/clock.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
 import type { BlockJournal } from '../../src/platform/audit/journal/journal.ts';
-import { openJournal } from '../../src/platform/audit/journal/journal.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import { authenticator, emptyDatabase } from '../audit/postgres.ts';
-import { collect, event, facts, NODE } from '../audit/sample.ts';
+import { collect, event, facts } from '../audit/sample.ts';
 import { startPostgres } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { setUp } from './fixture.ts';
@@ -41,7 +42,7 @@ async function onPostgres(t: TestContext) {
     async lead(journal: BlockJournal, beforeCut?: () => Promise<void>) {
       const cut = async () => {
         await beforeCut?.();
-        return store.cut();
+        return database.journalStore().cut();
       };
       const segments = new JournalSegments({
         store: { cut },
@@ -53,12 +54,12 @@ async function onPostgres(t: TestContext) {
       Object.assign(site.source, { store, journal, cut: () => segments.cut() });
       return site.open();
     },
-    /** Restores into files, whose chain and hashes are checked when they are opened and read. */
+    /** Restores into files, whose hashes are checked when they are read. */
     async assertRestores(journal: BlockJournal) {
       assert.deepEqual((await site.restore()).losses, []);
-      const files = await openJournal(join(data, 'journal'), { node: NODE });
+      const files = { read: () => readSegments(join(data, 'journal')) };
       await journal.catchUp();
-      assert.deepEqual(await idsOf(files).finally(() => files.close()), await idsOf(journal));
+      assert.deepEqual(await idsOf(files), await idsOf(journal));
     },
   };
 }
@@ -101,7 +102,7 @@ test('events that have no index at the cut are restored once', async (t) => {
 });
 
 test('nodes continue the segments of a server on SQLite, in its repository', async (t) => {
-  const { site, database, rows, data, open, lead, assertRestores } = await onPostgres(t);
+  const { site, journalStore, rows, data, open, lead, assertRestores } = await onPostgres(t);
   const { save } = await site.open();
   for (const withSnapshot of [true, false]) {
     // One batch makes a segment larger than nodes would.
@@ -109,7 +110,14 @@ test('nodes continue the segments of a server on SQLite, in its repository', asy
     await save(withSnapshot);
   }
   await restoreBackup({ backup: site.file(''), data, tables: [] });
-  await moveJournal(data, database, rows, authenticator);
+  await convertJournal({
+    folder: join(data, 'journal'),
+    store: journalStore(),
+    authenticator,
+    log: { info() {} },
+    openTree: async () => undefined,
+    keepHeaders: (...args) => keepSegmentHeaders(rows, ...args),
+  });
   await rm(data, { recursive: true });
   const journal = await open();
   assert.equal(journal.size, 50);

@@ -1,13 +1,14 @@
 /** What must hold across an outage or a restore. The tests share one server, and run in order. */
+
 import assert from 'node:assert/strict';
 import { createHmac } from 'node:crypto';
-import { existsSync } from 'node:fs';
 import { readdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { after, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { folderRepository } from '../../src/backup/repository/folder.ts';
 import { verifyRepository } from '../../src/backup/verify.ts';
 import { ContinuousBackup, type ContinuousParts } from '../../src/backup/write/continuous.ts';
+import { firstRetained } from '../../src/cli/audit/journal.ts';
 import { DAY_MS } from '../../src/core/clock.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
 import { unsavedKeysPath } from '../../src/platform/files/data-files.ts';
@@ -229,13 +230,14 @@ test('nine days later, a restore keeps the TLS authority and the journal, and th
     await site.operator('CreateCheckpoint');
     const segments = async () =>
       (await readdir(path('data/journal')))
-        .filter((name) => name.endsWith('.log'))
+        .filter((name) => name.endsWith('.blocks'))
         .sort()
         .at(-1);
-    const last = await segments();
-    while (last === (await segments())) await site.operator('RevokeSessions');
-    await site.operator('RevokeSessions');
-    return !existsSync(path('data/journal/kept.json'));
+    for (let closed = 0; closed < 2; closed++) {
+      const last = await segments();
+      while (last === (await segments())) await site.operator('RevokeSessions');
+    }
+    return (await firstRetained(path('data'))) === 0;
   };
   await loseAndRestore(later);
   assert.equal(await readFile(path('data/tls/ca.key'), 'utf8'), key);
@@ -243,7 +245,7 @@ test('nine days later, a restore keeps the TLS authority and the journal, and th
   assert.equal(await isRetained(), true);
   await site.use('data', 'repo', later);
   await promote();
-  assert.equal(await isRetained(), false);
+  await until(async () => !(await isRetained()));
   await loseAndRestore(later);
   await promote();
   await until(async () => (await site.operator<Status>('GetStatus')).Jobs.Clock !== 'trusted');

@@ -43,7 +43,7 @@ test(`acknowledged changes survive an immediate kill -9, ${ROUNDS} times`, { ski
   const names: string[] = [];
   const acknowledged: Acknowledged[] = [];
   for (let round = 0; round < ROUNDS; round += 1) {
-    // In turn what the outbox keeps and what only the journal has.
+    // In turn a call whose event is in its commit, and one whose event is in the spool.
     const AliasName = `alias/round-${String(round).padStart(2, '0')}`;
     const [operation, input] =
       round % 2 === 0

@@ -14,6 +14,10 @@ export function filesThatHold(folder: string, secrets: readonly Uint8Array[]): r
     });
 }
 
+/** The journal's files are compressed, so its events must be searched with this. */
+export const holdsAny = (bytes: Buffer, secrets: readonly Uint8Array[]): boolean =>
+  secrets.flatMap((secret) => formsOf(Buffer.from(secret))).some((form) => bytes.includes(form));
+
 /** Base64 depends on where in a longer text the bytes begin: what is the same wherever they end, for each start. */
 function formsOf(secret: Buffer): readonly Buffer[] {
   const base64 = [0, 1, 2].map((start) => {

@@ -1,6 +1,5 @@
 /** Compares the journal of a stopped server with acknowledged calls and with the final answers. */
 import { hash } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { JsonObject } from '../../src/core/json.ts';
 import type { JournalEntry } from '../../src/platform/audit/contract.ts';
@@ -11,7 +10,7 @@ import {
   parseBody,
   parseEnvelope,
 } from '../../src/platform/audit/entry.ts';
-import { openJournal } from '../../src/platform/audit/journal/journal.ts';
+import { JournalFiles } from '../../src/platform/audit/journal/read-files.ts';
 import { type CounterReport, checkCounters } from '../audit/counter-check.ts';
 import type { Acknowledged } from './book.ts';
 import type { Served } from './served.ts';
@@ -26,22 +25,16 @@ export interface Event {
 export interface Read {
   readonly events: readonly Event[];
   readonly counters: CounterReport;
-  /** Bytes of a torn end that were cut off: none after an orderly stop. */
-  readonly torn: number;
+  /** How many events have no index: none after an orderly stop. */
+  readonly unnumbered: number;
 }
 
 /** The server is stopped. */
 export async function readJournal(data: string): Promise<Read> {
-  const node = readFileSync(join(data, 'node'), 'utf8').trim();
-  const journal = await openJournal(join(data, 'journal'), { node });
-  try {
-    const events: Event[] = [];
-    for await (const entry of journal.read(0)) events.push(eventOf(entry));
-    const counters = await checkCounters(journal.read(0));
-    return { events, counters, torn: journal.torn.log + journal.torn.bodies };
-  } finally {
-    await journal.close();
-  }
+  const files = await JournalFiles.open(join(data, 'journal'));
+  const events = await Array.fromAsync(files.read(), eventOf);
+  const counters = await checkCounters(files.read());
+  return { events, counters, unnumbered: (await files.waiting()).length };
 }
 
 const eventOf = (entry: JournalEntry): Event => ({

@@ -16,7 +16,7 @@ import { seeded } from '../support/random.ts';
 import type { TestServer } from '../support/server.ts';
 import { Book } from './book.ts';
 import { Caller } from './caller.ts';
-import { filesThatHold } from './files.ts';
+import { filesThatHold, holdsAny } from './files.ts';
 import { readJournal, wrongCalls, wrongEffects, wrongOrder } from './journal.ts';
 import { unseen } from './processes.ts';
 import { enableAll, readServed, wrongAliases, wrongCiphertexts, wrongKeys } from './served.ts';
@@ -119,10 +119,10 @@ test(`nothing acknowledged is lost in ${kills} kills`, { skip: unseen, timeout: 
   const served = await readServed(kms);
   await t.test('the server shuts down cleanly', async () => assert.equal(await victim.server.stop(), 0));
 
-  const { events, counters, torn } = await readJournal(data);
+  const { events, counters, unnumbered } = await readJournal(data);
   say(`${events.length} events, ${counters.uses} uses in ${counters.sessions} engine sessions`);
   await t.test('the journal is intact', () => {
-    assert.equal(torn, 0);
+    assert.equal(unnumbered, 0);
     assert.deepEqual(wrongOrder(events), []);
   });
   await t.test('the journal has every acknowledged call once', () =>
@@ -136,10 +136,10 @@ test(`nothing acknowledged is lost in ${kills} kills`, { skip: unseen, timeout: 
     const none = { gaps: [], repeated: [], late: [], unopened: [], open: [] };
     assert.deepEqual({ gaps, repeated, late, unopened, open }, none);
   });
-  await t.test('the outbox is empty', async () => {
+  await t.test('no batch is left in the database', async () => {
     const store = await openSqliteStore(join(data, 'lockholm.db'));
     try {
-      assert.deepEqual(await store.outbox(10), []);
+      assert.deepEqual(await store.batchIds(), []);
     } finally {
       await store.close();
     }
@@ -149,5 +149,6 @@ test(`nothing acknowledged is lost in ${kills} kills`, { skip: unseen, timeout: 
     const ciphertexts = sealed.map(({ ciphertext }) => ciphertext);
     const secrets = [Buffer.from(marker), ...dataKeys.slice(-SECRETS), ...ciphertexts.slice(-SECRETS)];
     assert.deepEqual(filesThatHold(data, secrets), []);
+    assert.equal(holdsAny(Buffer.from(JSON.stringify(events)), secrets), false);
   });
 });

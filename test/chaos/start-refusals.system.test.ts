@@ -19,8 +19,6 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { after, before, describe, it } from 'node:test';
 import { KMS } from '@aws-sdk/client-kms';
-import { createEncoder } from '../../src/platform/audit/event.ts';
-import { facts } from '../audit/sample.ts';
 import { readCredentials } from '../clients/environment.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';
 import { startServer } from '../support/server.ts';
@@ -60,12 +58,6 @@ const contents = (path: string): ReadonlyMap<string, string> =>
       .sort()
       .map((file) => [file, hash('sha256', readFileSync(file))] as const),
   );
-
-const segment = (path: string, kind: 'log' | 'bodies'): string => {
-  const journal = join(path, 'journal');
-  const name = readdirSync(journal).find((file) => file.endsWith(`.${kind}`));
-  return join(journal, name ?? '');
-};
 
 const overwrite = (file: string, part: number): void => {
   const bytes = readFileSync(file);
@@ -131,23 +123,23 @@ const damages: readonly Damage[] = [
   },
   {
     name: 'the journal is damaged in its middle',
-    message: /journal\S*\.log.*(?:backup|copy)/,
-    damage: (path) => overwrite(segment(path, 'log'), 0.5),
+    message: /journal\S*\.blocks.*audit repair.*backup/,
+    damage: (path) => overwrite(join(path, 'journal', '000000000000.blocks'), 0.5),
   },
   {
-    name: "the journal's bodies are damaged in their middle",
-    message: /journal\S*\.bodies.*(?:backup|copy)/,
-    damage: (path) => overwrite(segment(path, 'bodies'), 0.5),
+    name: "the journal's head is damaged",
+    message: /journal: its head does not match its checksum/,
+    damage: (path) => overwrite(join(path, 'journal', 'head'), 0.5),
+  },
+  {
+    name: "the journal's head is missing",
+    message: /journal: its head is missing/,
+    damage: (path) => rmSync(join(path, 'journal', 'head')),
   },
   {
     name: "the node's name is garbage",
     message: /does not contain the name of a node: restore it from a backup/,
     damage: (path) => writeFileSync(join(path, 'node'), 'somebody\n'),
-  },
-  {
-    name: "the node's name is another's",
-    message: /belongs to node \S+, and this is node node-0123456789abcdef/,
-    damage: (path) => writeFileSync(join(path, 'node'), 'node-0123456789abcdef\n'),
   },
   {
     name: "the node's name is missing",
@@ -186,26 +178,6 @@ describe('a start is refused, and nothing is overwritten, when', () => {
     cpSync(join(data, 'seal'), join(path, 'seal'));
     await serves(path);
   });
-
-  it('the outbox contains a forged event', async () => {
-    const path = join(folder, 'with-an-event');
-    cpSync(data, path, { recursive: true });
-    const node = readFileSync(join(path, 'node'), 'utf8').trim();
-    const { id, envelope, body } = createEncoder(node)(facts({ name: 'DeleteKey' }));
-    const inStore = (sql: string, ...values: readonly (string | Uint8Array)[]) => {
-      const db = new DatabaseSync(join(path, 'lockholm.db'));
-      db.prepare(sql).run(...values);
-      db.close();
-    };
-    inStore("INSERT INTO outbox (event_id, envelope, body, mac) VALUES (?, ?, ?, x'')", id, envelope, body);
-    const before = contents(join(path, 'journal'));
-    const { status, stderr } = serve(path);
-    assert.equal(status, 1, stderr);
-    assert.match(stderr, new RegExp(`row outbox ${id} is not authentic.*Restore the last backup`));
-    assert.deepEqual(contents(join(path, 'journal')), before);
-    inStore('DELETE FROM outbox WHERE event_id = ?', id);
-    await serves(path);
-  });
 });
 
 it('a server that refused to start does start once the cause is fixed', async () => {
@@ -229,9 +201,7 @@ it('an abandoned journal is replaced by a new one, and this is reported', async 
   await serves(path);
   const { events } = await readJournal(path);
   const cut = events.find(({ envelope }) => envelope.name === 'JournalCutShort');
-  // The position is authenticated by an engine, so it precedes the events that close the engines' sessions.
-  const last = before.events.findLastIndex(({ envelope }) => envelope.name !== 'CounterSessionClosed');
-  assert.equal(cut?.body?.additionalEventData?.missingEntries, last + 1);
+  assert.equal(cut?.body?.additionalEventData?.missingEntries, before.events.length);
 });
 
 async function serves(path: string): Promise<void> {

@@ -1,14 +1,14 @@
-/** Tests of the change feed and the outbox. They are part of suite.ts. */
+/** Tests of the change feed. They are part of suite.ts. */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import type { Store } from '../../src/platform/database/contract.ts';
-import { event, ids, isCode, type OpenStore, row } from './fixtures.ts';
+import { ids, isCode, type OpenStore, row } from './fixtures.ts';
 
 export function feed(store: () => Store, opened: () => OpenStore): void {
   it('reports changes in commit order, grouped by commit', async () => {
     assert.deepEqual(await store().changes('0', 10), []);
     const first = await store().commit({ put: [row('a'), row('b')] });
-    await store().commit({ event: event('only an event') });
+    await store().commit({});
     const second = await store().commit({
       put: [row('a', 2)],
       delete: [{ table: 'key', id: 'b', version: 1 }],
@@ -57,37 +57,5 @@ export function feed(store: () => Store, opened: () => OpenStore): void {
     const next = await again.commit({ put: [row('c')] });
     assert.equal(BigInt(next.position), BigInt(position) + 1n);
     assert.deepEqual(ids(await again.changes('0', 10)), ['a', 'b', 'c']);
-  });
-}
-
-export function outbox(store: () => Store, opened: () => OpenStore): void {
-  it('keeps events in commit order until they are dropped', async () => {
-    for (const id of ['z', 'm', 'a']) await store().commit({ put: [row(id)], event: event(id) });
-    const found = await store().outbox(10);
-    assert.deepEqual(ids(found), ['z', 'm', 'a']);
-    assert.equal(Buffer.from(found[1]?.envelope ?? []).toString(), 'envelope m');
-    assert.equal(Buffer.from(found[1]?.body ?? []).toString(), 'body m');
-    assert.equal(Buffer.from(found[1]?.mac ?? []).toString(), 'mac m');
-    assert.deepEqual(ids(await store().outbox(2)), ['z', 'm']);
-    await store().dropOutbox(['m', 'never there']);
-    assert.deepEqual(ids(await store().outbox(10)), ['z', 'a']);
-    const again = await opened().reopen();
-    assert.deepEqual(ids(await again.outbox(10)), ['z', 'a']);
-    await again.dropOutbox([]);
-  });
-
-  it('holds all events of a commit', async () => {
-    await store().commit({ event: event('caller'), copies: [event('owner')] });
-    assert.deepEqual(ids(await store().outbox(10)), ['caller', 'owner']);
-  });
-
-  it('refuses a commit with a duplicate event', async () => {
-    await store().commit({ put: [row('a')], event: event('e') });
-    const second = store().commit({ put: [row('b')], event: event('e') });
-    const beside = store().commit({ put: [row('c')], event: event('f') });
-    await assert.rejects(second, isCode('conflict'));
-    await beside;
-    assert.equal(await store().get('key', 'b'), undefined);
-    assert.deepEqual(ids(await store().outbox(10)), ['e', 'f']);
   });
 }

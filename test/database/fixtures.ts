@@ -1,4 +1,4 @@
-import type { OutboxRow, Row, Store, TableName } from '../../src/platform/database/contract.ts';
+import type { Row, Store, TableName } from '../../src/platform/database/contract.ts';
 import { StoreError } from '../../src/platform/database/contract.ts';
 
 export interface OpenStore {
@@ -15,13 +15,6 @@ export const row = (id: string, version = 1, text = `${id} ${version}`, table: T
   version,
   content: Buffer.from(text),
   mac: Buffer.from(`mac of ${id}`),
-});
-
-export const event = (id: string): OutboxRow => ({
-  id,
-  envelope: Buffer.from(`envelope ${id}`),
-  body: Buffer.from(`body ${id}`),
-  mac: Buffer.from(`mac ${id}`),
 });
 
 export const isCode = (code: StoreError['code']) => (error: unknown) =>

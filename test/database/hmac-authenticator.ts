@@ -32,3 +32,13 @@ export class HmacAuthenticator implements LogAuthenticator {
     return createHmac('sha256', this.#key).update(head).update(content).digest();
   }
 }
+
+/** Returns the authenticator of an engine in the middle of a rotation of the seal. */
+export const whileRotating = (former: LogAuthenticator, next: LogAuthenticator): LogAuthenticator => ({
+  authenticate: (rows) => next.authenticate(rows),
+  async verify(rows) {
+    const old = await former.verify(rows);
+    return (await next.verify(rows)).map((isValid, i) => isValid || old[i] === true);
+  },
+  writerKeys: async (name) => [...(await next.writerKeys(name)), ...(await former.writerKeys(name))],
+});

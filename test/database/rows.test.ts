@@ -39,8 +39,6 @@ class HeldReads {
       commit: (change) => store.commit(change),
       changes: (position, limit) => store.changes(position, limit),
       position: () => store.position(),
-      outbox: (limit) => store.outbox(limit),
-      dropOutbox: (ids) => store.dropOutbox(ids),
       erase: () => store.erase(),
       cut: () => store.cut(),
       close: () => store.close(),

@@ -3,7 +3,8 @@ import { readdirSync, readFileSync, renameSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { describe, it } from 'node:test';
-import type { Row, Store } from '../../src/platform/database/contract.ts';
+import type { Row } from '../../src/platform/database/contract.ts';
+import type { SqliteStore } from '../../src/platform/database/sqlite/store.ts';
 import { isCode, row } from './fixtures.ts';
 import { temporaryStore } from './temporary.ts';
 
@@ -20,7 +21,7 @@ const marked = (mark: string, size: number): Buffer => Buffer.alloc(mark.length 
 
 /** Creates, changes and deletes rows of many sizes, so that SQLite moves them between pages. */
 async function churn(
-  store: Store,
+  store: SqliteStore,
   seed: number,
   steps: number,
 ): Promise<{ live: Set<string>; dead: string[] }> {
@@ -45,9 +46,9 @@ async function churn(
     const row: Row = { table: 'material', id, version, content, mac: content.subarray(0, 12) };
     await store.commit({
       put: [row],
-      event: { id: `e${mark}`, envelope: content, body: content, mac: content },
+      batch: { id: 1n, data: content, mac: content },
     });
-    await store.dropOutbox([`e${mark}`]);
+    await store.dropBatches([1n]);
     rows.set(id, { version, mark });
   }
   return { live: new Set([...rows.values()].map(({ mark }) => mark)), dead };

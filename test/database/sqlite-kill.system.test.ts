@@ -15,7 +15,8 @@ async function has(path: string, acknowledged: readonly string[]): Promise<void>
   const store = await openSqliteStore(path);
   try {
     const rows = new Set((await store.scan('key', '', { limit: 1_000_000 })).map(({ id }) => id));
-    const events = new Set((await store.outbox(1_000_000)).map(({ id }) => id));
+    const { batches } = await store.batches(await store.batchIds(), Infinity);
+    const events = new Set(batches.map(({ data }) => Buffer.from(data).toString()));
     assert.deepEqual(
       acknowledged.filter((id) => !rows.has(id) || !events.has(id)),
       [],

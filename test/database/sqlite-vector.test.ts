@@ -42,10 +42,10 @@ describe('stores of each schema', () => {
           keys.map(({ id, version, content, mac }) => [id, version, text(content), text(mac)]),
           [[key(1), 2, '{"name":"schlüssel 🔑"}', 'mac 3']],
         );
-        const outbox = await store.outbox(10);
+        const { batches } = await store.batches(await store.batchIds(), Infinity);
         assert.deepEqual(
-          outbox.map(({ id, envelope, body, mac }) => [id, text(envelope), text(body), text(mac)]),
-          [['event-2', '{"n":2}', 'body 2', 'mac of event 2']],
+          batches.map(({ data, mac }) => [text(data), text(mac)]),
+          [['{"n":2}\nbody 2', 'mac of event 2']],
         );
         assert.equal(await store.position(), '3');
         assert.deepEqual(

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import type { Row, Store } from '../../src/platform/database/contract.ts';
-import { feed, outbox } from './feed-suite.ts';
-import { event, ids, isCode, type OpenStore, plain, row } from './fixtures.ts';
+import { feed } from './feed-suite.ts';
+import { ids, isCode, type OpenStore, plain, row } from './fixtures.ts';
 
 export function storeSuite(name: string, open: () => Promise<OpenStore>): void {
   describe(name, () => {
@@ -19,10 +19,6 @@ export function storeSuite(name: string, open: () => Promise<OpenStore>): void {
     versions(() => store);
     scans(() => store);
     feed(
-      () => store,
-      () => opened,
-    );
-    outbox(
       () => store,
       () => opened,
     );
@@ -103,11 +99,9 @@ function versions(store: () => Store): void {
     const change = {
       put: [row('new'), row('a', 2), row('late', 7)],
       delete: [{ table: 'key', id: 'a', version: 1 }] as const,
-      event: event('e1'),
     };
     await assert.rejects(store().commit({ ...change, delete: [] }), isCode('conflict'));
     assert.deepEqual(ids(await store().scan('key', '', { limit: 10 })), ['a']);
-    assert.deepEqual(await store().outbox(10), []);
     assert.deepEqual(ids(await store().changes('0', 10)), ['a']);
   });
 
@@ -132,20 +126,19 @@ function versions(store: () => Store): void {
   it('accepts exactly one of many concurrent changes to a row', async () => {
     await store().commit({ put: [row('a')] });
     const attempts = Array.from({ length: 20 }, (_, i) =>
-      store().commit({ put: [row('a', 2, `writer ${i}`), row(`mine/${i}`)], event: event(`e${i}`) }),
+      store().commit({ put: [row('a', 2, `writer ${i}`), row(`mine/${i}`)] }),
     );
     const outcomes = await Promise.allSettled(attempts);
     const winners = outcomes.flatMap(({ status }, i) => (status === 'fulfilled' ? [i] : []));
     assert.equal(winners.length, 1);
     assert.deepEqual(ids(await store().scan('key', 'mine/', { limit: 30 })), [`mine/${winners[0]}`]);
-    assert.deepEqual(ids(await store().outbox(30)), [`e${winners[0]}`]);
     for (const outcome of outcomes)
       if (outcome.status === 'rejected') assert(isCode('conflict')(outcome.reason));
   });
 
   it('keeps concurrent commits of different rows apart', async () => {
     const positions = await Promise.all(
-      Array.from({ length: 200 }, (_, i) => store().commit({ put: [row(`c/${i}`)], event: event(`c${i}`) })),
+      Array.from({ length: 200 }, (_, i) => store().commit({ put: [row(`c/${i}`)] })),
     );
     assert.equal(new Set(positions.map(({ position }) => position)).size, 200);
     assert.equal((await store().scan('key', 'c/', { limit: 1000 })).length, 200);
@@ -214,9 +207,8 @@ function scans(store: () => Store): void {
 function sizes(store: () => Store): void {
   it('holds rows of 200 KB', async () => {
     const content = randomBytes(200 * 1024);
-    await store().commit({ put: [{ ...row('big'), content }], event: { ...event('big'), body: content } });
+    await store().commit({ put: [{ ...row('big'), content }] });
     assert.deepEqual(Buffer.from((await store().get('key', 'big'))?.content ?? []), content);
-    assert.deepEqual(Buffer.from((await store().outbox(1))[0]?.body ?? []), content);
   });
 
   it('pages through many rows', async () => {
@@ -237,7 +229,7 @@ function sizes(store: () => Store): void {
 
 function lifetime(store: () => Store, opened: () => OpenStore): void {
   it('keeps all data after closing and reopening', async () => {
-    await store().commit({ put: [row('a'), row('b')], event: event('e') });
+    await store().commit({ put: [row('a'), row('b')] });
     const again = await opened().reopen();
     assert.deepEqual(plain(await again.scan('key', '', { limit: 9 })), plain([row('a'), row('b')]));
   });
@@ -254,15 +246,13 @@ function lifetime(store: () => Store, opened: () => OpenStore): void {
       store().commit({
         put: [row('before')],
         delete: [{ table: 'key', id: 'gone', version: 1 }],
-        event: event('e'),
       }),
       store().cut(),
       store().commit({ put: [row('after'), row('old', 2)] }),
     ]);
-    await store().dropOutbox(['e']);
     const page = async (since?: string) =>
       (await cut.next(since)).map(({ id, version }) => `${id} ${version}`).sort();
-    assert.deepEqual([cut.position, ids(cut.outbox)], [before.position, ['e']]);
+    assert.equal(cut.position, before.position);
     assert.deepEqual([await page(position), await page(position)], [['before 1', 'gone 0'], []]);
     assert.deepEqual([await page(), await page()], [['before 1', 'old 1'], []]);
     await cut.close();

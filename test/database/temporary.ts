@@ -1,7 +1,11 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { openSqliteStore, type SqliteOptions } from '../../src/platform/database/sqlite/store.ts';
+import {
+  openSqliteStore,
+  type SqliteOptions,
+  type SqliteStore,
+} from '../../src/platform/database/sqlite/store.ts';
 import type { OpenStore } from './fixtures.ts';
 
 export async function temporaryFolder(): Promise<{ path: string; remove(): Promise<void> }> {
@@ -12,7 +16,7 @@ export async function temporaryFolder(): Promise<{ path: string; remove(): Promi
 /** A SQLite store in a folder of its own. */
 export async function temporaryStore(
   options?: SqliteOptions,
-): Promise<OpenStore & { readonly file: string }> {
+): Promise<OpenStore & { readonly store: SqliteStore; readonly file: string }> {
   const folder = await temporaryFolder();
   const file = join(folder.path, 'store.db');
   let store = await openSqliteStore(file, options);

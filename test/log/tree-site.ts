@@ -1,4 +1,5 @@
 /** A node with a real journal, store and engine, for the tests of its tree. */
+
 import assert from 'node:assert/strict';
 import { cp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -10,14 +11,15 @@ import type { TreeParts } from '../../src/log/tree/parts.ts';
 import { Tiles } from '../../src/log/tree/tiles.ts';
 import { ServerTree } from '../../src/log/tree/tree.ts';
 import type { JournalEntry } from '../../src/platform/audit/contract.ts';
-import { openJournal } from '../../src/platform/audit/journal/journal.ts';
 import { lockholmEvent } from '../../src/platform/audit/lockholm-event.ts';
 import { TREE_ROW, treeTable } from '../../src/platform/audit/tree-rows.ts';
+import { engineAuthenticator } from '../../src/platform/database/engine-authenticator.ts';
 import type { Table } from '../../src/platform/database/table.ts';
 import { journalPath } from '../../src/platform/files/data-files.ts';
 import { ACCOUNT, type NodeOptions, REGION, startNode, temporaryFolder } from '../operator/node.ts';
 import { inThisProcess } from '../support/command-line.ts';
 import { startEngines } from '../support/engines.ts';
+import { openJournal } from '../support/journal.ts';
 
 export const [folder, engines] = await Promise.all([temporaryFolder(), startEngines({ domain: false })]);
 // One pair of engines has one domain state, so every test begins with a copy of this folder.
@@ -51,7 +53,6 @@ export async function setUp(t: TestContext, options: NodeOptions = {}) {
         witnesses,
         report,
       };
-      journal.onWrite ??= leaves.add;
       return new ServerTree({ ...own, ...more });
     },
     async write(count: number, account: string = ACCOUNT, name = 'Test', time = Date.now()) {
@@ -59,12 +60,15 @@ export async function setUp(t: TestContext, options: NodeOptions = {}) {
       const event = () => encodeEvent(lockholmEvent(name, { account, region: REGION }, time, {}));
       await Promise.all(Array.from({ length: count }, () => journal.append(event())));
     },
-    /** Replaces the journal's files by intact ones with other entries. */
+    /** Replaces the journal by an authentic one with other entries. */
     async rewrite(change: (entries: JournalEntry[]) => readonly JournalEntry[]) {
       const entries = change(await Array.fromAsync(site.node.journal.read(0)));
       await site.node.stop();
       await rm(journalPath(data), { recursive: true });
-      const journal = await openJournal(journalPath(data), { node: 'node-1' });
+      const journal = await openJournal(journalPath(data), {
+        node: 'node-1',
+        authenticator: engineAuthenticator(engines.engine),
+      });
       await Promise.all(entries.map((entry) => journal.append(entry)));
       await journal.close();
       site.node = await startNode(data, engines);

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
-import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { auditTail, type Output } from '../../src/cli/audit/tail.ts';
-import { openJournal } from '../../src/platform/audit/journal/journal.ts';
 import { event, NODE, temporaryFolder } from '../audit/sample.ts';
+import { openJournal } from '../support/journal.ts';
 
 async function setUp(t: TestContext) {
   const data = await temporaryFolder(t);
@@ -67,7 +67,9 @@ test('events that expired unread are reported', async (t) => {
   await append(1);
   await tail();
   await append(20);
-  for (const name of readdirSync(folder)) if (name.startsWith('000000000000.')) rmSync(join(folder, name));
+  const journal = await openJournal(folder, { node: NODE });
+  journal.keepFrom(Infinity);
+  await journal.expire(-1e5, 10).then(() => journal.close());
   const { length } = await tail();
   assert.match(warnings(), new RegExp(`: ${20 - length} events were removed`));
 });

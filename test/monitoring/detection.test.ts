@@ -15,18 +15,18 @@ import { allProblems, subsystems } from '../../src/operator/subsystems.ts';
 import { serverFiles } from '../../src/operator/tls/tls.ts';
 import { toCloudTrail } from '../../src/platform/audit/cloudtrail.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
-import { openJournal } from '../../src/platform/audit/journal/journal.ts';
 import { readJournalFiles } from '../../src/platform/audit/journal/read-files.ts';
 import { TrustMaterial } from '../../src/platform/files/trust/material.ts';
 import { Validity } from '../../src/platform/files/trust/validity.ts';
 import { problemLevels } from '../../src/platform/service/problems.ts';
 import { collect, NODE, temporaryFolder } from '../audit/sample.ts';
+import { openJournal } from '../support/journal.ts';
 
 const log = new JsonLog('error', () => undefined);
 
 test('a flood of failed requests becomes one small event after a minute, without what may be a secret', async (t) => {
   const folder = await temporaryFolder(t);
-  const journal = await openJournal(folder, { node: NODE });
+  const journal = await openJournal(folder, { node: NODE, isLazy: true });
   const clock = { time: Date.now(), now: () => clock.time };
   const failures = new FailedAuthentication(
     { journal, clock, encodeEvent: createEncoder(NODE), journalled() {}, region: HOME_REGION },

@@ -17,12 +17,7 @@ import { operatorCaller } from '../../src/platform/api/operator-json.ts';
 import type { EncodedEvent, EventFacts } from '../../src/platform/audit/contract.ts';
 import { parseBody, parseEnvelope } from '../../src/platform/audit/entry.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
-import {
-  type FileJournal,
-  type JournalOptions,
-  openJournal,
-} from '../../src/platform/audit/journal/journal.ts';
-import { replayOutbox } from '../../src/platform/audit/outbox.ts';
+import { openLocalStore } from '../../src/platform/audit/journal/local/store.ts';
 import { Directory } from '../../src/platform/auth/directory/directory.ts';
 import { PolicyAuthorizer } from '../../src/platform/auth/policy-authorizer.ts';
 import { coalesceRuns } from '../../src/platform/database/coalesce-runs.ts';
@@ -49,6 +44,7 @@ import type { Kms } from '../../src/services/kms/kms.ts';
 import { newKey, SYMMETRIC } from '../../src/services/kms/new-key.ts';
 import { bindKms } from '../../src/services/kms/start.ts';
 import { startEngines, type TestEngines } from '../support/engines.ts';
+import { TestJournal, type TestJournalOptions } from '../support/journal.ts';
 import { noClusters } from '../support/kms.ts';
 
 export const REGION = assertDefined(parseRegion('eu-central-1'), 'Region');
@@ -64,12 +60,12 @@ export async function temporaryFolder(): Promise<{ readonly path: string; remove
 export interface TestNode {
   readonly data: string;
   readonly store: Store;
-  readonly journal: FileJournal;
+  readonly journal: TestJournal;
   readonly domain: Domain;
   readonly rows: FrontRows;
   readonly kms: Kms;
   readonly parts: {
-    readonly journal: FileJournal;
+    readonly journal: TestJournal;
     readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
     readonly journalled: (id: string) => void;
     readonly clock: { now(): number };
@@ -86,7 +82,7 @@ export interface NodeOptions {
   readonly clock?: { now(): number };
   /** The path of the data folder. */
   readonly database?: string;
-  readonly journal?: Omit<JournalOptions, 'node'>;
+  readonly journal?: Omit<TestJournalOptions, 'node'>;
 }
 
 /** Starts the parts on what the folder holds. `engines` have no domain of their own making. */
@@ -96,17 +92,18 @@ export async function startNode(
   options: NodeOptions = {},
 ): Promise<TestNode> {
   await mkdir(data, { recursive: true, mode: 0o700 });
-  const store = await openSqliteStore(
+  const database = await openSqliteStore(
     options.database === undefined ? storePath(data) : join(data, options.database),
   );
-  const journal = await openJournal(journalPath(data), { node: NODE, ...options.journal });
-  journal.keepFrom(0);
+  const files = await openLocalStore(journalPath(data), database, options.journal?.segmentBytes);
+  const journal = new TestJournal(files, { node: NODE, ...options.journal });
+  const store = journal.journalCommits(database);
   const clock = options.clock ?? { now: () => Date.now() };
   const logged: string[] = [];
   const parts = {
     journal,
     encodeEvent: createEncoder(NODE),
-    journalled: (id: string) => void store.dropOutbox([id]).catch(() => undefined),
+    journalled: () => undefined,
     clock,
     region: REGION,
     log: (event: string, facts: object) => logged.push(`${event} ${JSON.stringify(facts)}`),
@@ -140,8 +137,8 @@ export async function startNode(
   });
   try {
     await domain.load();
-    // As at every start, replay the events that are in the store but not yet in the journal.
-    await replayOutbox({ store, journal, node: NODE, authenticator });
+    await journal.open(authenticator, NODE);
+    await journal.catchUp();
     await domain.start(rows, options.restored);
   } catch (error) {
     await close();

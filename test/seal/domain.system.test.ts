@@ -251,26 +251,11 @@ describe('the domain state of a server', () => {
     assert.equal(node.domain.inForce.epoch, 2);
   });
 
-  it('puts its changes in the outbox with a MAC, and refuses forged rows there', async () => {
+  it('journals a rotation in its commit', async () => {
     const node = await start();
-    const forged = encodeServerEvent(node.parts, 'DomainStateChanged', {
-      epoch: 7,
-      reason: 'rotated',
-      sha256: '',
-    });
-    await node.store.commit({ event: { ...forged, mac: Buffer.alloc(33) } });
-    await node.stop();
-    nodes.pop();
-    await assert.rejects(start(), { name: 'RowError', message: new RegExp(`outbox ${forged.id}`) });
-  });
-
-  it('journals a rotation whose entry was not appended before a kill', async () => {
-    const node = await start();
-    await node.journal.close();
-    await assert.rejects(node.domain.rotate());
-    await node.store.close();
-    const again = await start();
-    assert.deepEqual(await stateEvents(again), [
+    node.journal.append = () => Promise.reject(new Error('killed'));
+    await assert.rejects(node.domain.rotate(), /killed/);
+    assert.deepEqual(await stateEvents(await restart()), [
       { epoch: 1, reason: 'created' },
       { epoch: 2, reason: 'rotated' },
     ]);

@@ -1,7 +1,6 @@
 /** What must hold for every service in src/services/index.ts. The tests share one server, and run in order. */
 
 import assert from 'node:assert/strict';
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { copyFile, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,6 +8,7 @@ import { DatabaseSync } from 'node:sqlite';
 import { after, before, test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
+import { readJournal } from '../../src/cli/audit/journal.ts';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { domainKeyOf } from '../../src/engine/protocol/token-header.ts';
 import { indexesOf } from '../../src/log/rebuild-indexes.ts';
@@ -249,17 +249,17 @@ test('every read has the same outcome after the domain key has been rotated and 
 
 test(
   'no sensitive value is in the journal, the log or a row',
-  needsOneServer('searches the files of the journal'),
+  needsOneServer('reads the rows from the data folder'),
   async () => {
     // So far, most changes were only sent by a user who is refused.
     for (const { name } of services.filter(hasDerivedSamples))
       for (const { input, send } of requestsOf(name))
         if ([SECRET, btoa(SECRET)].some((secret) => JSON.stringify(input).includes(secret))) await send({});
     const bytes = Buffer.from(SECRET);
-    const journal = readdirSync(journalPath(server.data), { recursive: true, withFileTypes: true })
-      .filter((entry) => entry.isFile())
-      .map(({ parentPath, name }) => readFileSync(join(parentPath, name), 'latin1'))
-      .join();
+    const entries = await Array.fromAsync(readJournal(server.data));
+    const journal = Buffer.concat(entries.flatMap(({ envelope, body }) => [envelope, body])).toString(
+      'latin1',
+    );
     for (const service of services) assert.ok(journal.includes(principalOf(service)), service.name);
     const rows = JSON.stringify(
       await Array.fromAsync(

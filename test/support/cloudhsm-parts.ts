@@ -18,7 +18,6 @@ import { HsmHosts } from '../../src/hsm-host/hosts.ts';
 import { Pipeline } from '../../src/platform/api/pipeline.ts';
 import { bindOperations } from '../../src/platform/api/services.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
-import { openJournal } from '../../src/platform/audit/journal/journal.ts';
 import { ownerAuthorizer } from '../../src/platform/auth/authorizer.ts';
 import { engineAuthenticator } from '../../src/platform/database/engine-authenticator.ts';
 import { Leadership } from '../../src/platform/database/leader.ts';
@@ -35,6 +34,7 @@ import { bindCloudHsm, cloudHsmJobs } from '../../src/services/cloudhsm/start.ts
 import { ADMIN, HSM_PORT, SUBNETS, waitFor, ZONES } from './cloudhsm.ts';
 import type { CustomerCa } from './customer-ca.ts';
 import { startEngines } from './engines.ts';
+import { openJournal } from './journal.ts';
 import { ACCOUNT, root } from './kms.ts';
 
 const REGION = assertDefined(parseRegion('us-east-1'), 'Region');
@@ -60,7 +60,7 @@ export async function startCloudHsm(): Promise<TestCloudHsm> {
   const clock = { ahead: 0, now: () => Date.now() + clock.ahead };
   const store = await openSqliteStore(join(data, 'lockholm.db'));
   const rows = await openRows(store, engineAuthenticator(engines.engine));
-  const journal = await openJournal(join(data, 'journal'), { node: 'test', clock });
+  const journal = await openJournal(join(data, 'journal'), { node: 'test', clock, isLazy: true });
   const encodeEvent = createEncoder('test');
   const common = { rows, journal, encodeEvent, clock, journalled: () => undefined };
 

@@ -18,6 +18,9 @@ export interface TestJournalOptions {
   readonly segmentBytes?: number;
   readonly clock?: Clock;
   readonly authenticator?: LogAuthenticator;
+  /** With this, `append` also applies the retention, up to the index that `needed` returns. */
+  readonly retentionDays?: number;
+  readonly needed?: () => number;
   /** Numbers events only when they are read, which is faster. Otherwise `append` waits for that. */
   readonly isLazy?: boolean;
 }
@@ -34,13 +37,14 @@ const noDatabase: Database = {
 /** It shows its own events without a call of `catchUp`. */
 export class TestJournal extends BlockJournal {
   readonly store: JournalStore;
-  readonly #isLazy: boolean;
+  readonly #options: TestJournalOptions;
   #lastAppended: EncodedEvent | undefined;
 
-  constructor(store: JournalStore, { node, clock = systemClock, isLazy = false }: TestJournalOptions) {
+  constructor(store: JournalStore, options: TestJournalOptions) {
+    const { node, clock = systemClock } = options;
     const home = { account: '000000000000', region: 'us-east-1' };
     super({ store, clock, home, encodeEvent: createEncoder(node) });
-    [this.store, this.#isLazy] = [store, isLazy];
+    [this.store, this.#options] = [store, options];
   }
 
   override get lastTime(): number {
@@ -50,11 +54,13 @@ export class TestJournal extends BlockJournal {
   override async append(event: EncodedEvent): Promise<void> {
     await super.append(event);
     this.#lastAppended = event;
-    if (!this.#isLazy) await this.catchUp();
+    const { isLazy, retentionDays, needed } = this.#options;
+    if (!isLazy) await this.catchUp();
+    if (retentionDays !== undefined) await this.expire(retentionDays, needed?.() ?? Infinity);
   }
 
   override async *read(index: number, filter?: ReadFilter) {
-    if (this.#isLazy) await this.catchUp();
+    if (this.#options.isLazy) await this.catchUp();
     yield* super.read(index, filter);
   }
 }

@@ -14,7 +14,6 @@ import { Pipeline } from '../../src/platform/api/pipeline.ts';
 import { bindOperations } from '../../src/platform/api/services.ts';
 import type { JournalEntry } from '../../src/platform/audit/contract.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
-import { openJournal } from '../../src/platform/audit/journal/journal.ts';
 import { PolicyAuthorizer } from '../../src/platform/auth/policy-authorizer.ts';
 import { coalesceRuns } from '../../src/platform/database/coalesce-runs.ts';
 import type { Store } from '../../src/platform/database/contract.ts';
@@ -32,6 +31,7 @@ import type { StoreParts } from '../../src/services/kms/key-stores/cloudhsm/stor
 import { bindKeyStores, type KeyStoreParts, keyStoreJobs } from '../../src/services/kms/key-stores/start.ts';
 import type { Kms } from '../../src/services/kms/kms.ts';
 import { bindKms, kmsJobs } from '../../src/services/kms/start.ts';
+import { openJournal } from './journal.ts';
 import './check-bounds.ts';
 import { startEngines } from './engines.ts';
 import { NODES_DATABASE } from './one-server.ts';
@@ -104,7 +104,7 @@ export async function startKms({
   const engines = await startEngines();
   const { engine } = engines;
   const clock = { time: Date.parse('2026-01-15T12:00:00Z'), now: () => clock.time };
-  const journal = await openJournal(join(folder, 'journal'), { node: 'test', clock });
+  const journal = await openJournal(join(folder, 'journal'), { node: 'test', clock, isLazy: true });
   const encodeEvent = createEncoder('test');
   const journalled = (): void => undefined;
   const logged: string[] = [];

@@ -23,7 +23,6 @@ import { HttpListener } from '../../src/platform/api/http/listener.ts';
 import { OperatorJson, operatorCaller } from '../../src/platform/api/operator-json.ts';
 import { Pipeline } from '../../src/platform/api/pipeline.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
-import { openJournal } from '../../src/platform/audit/journal/journal.ts';
 import { ownerAuthorizer } from '../../src/platform/auth/authorizer.ts';
 import { engineAuthenticator } from '../../src/platform/database/engine-authenticator.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
@@ -35,6 +34,7 @@ import type { OperatorOperation } from '../../src/platform/service/operator/oper
 import { OPERATOR_ACCOUNT } from '../../src/platform/service/operator/operation.ts';
 import type { EventParts } from '../../src/platform/service/server-event.ts';
 import { startEngines, type TestEngines } from './engines.ts';
+import { openJournal } from './journal.ts';
 import { describedSeal } from './seal.ts';
 
 export const UID = 4321;
@@ -71,7 +71,7 @@ export async function startOperator(options: TestOperatorOptions = {}): Promise<
   const clock = { time: Date.parse('2026-01-15T12:00:00Z'), now: () => clock.time };
   const store = await openSqliteStore(join(data, 'lockholm.db'));
   const rows = await openRows(store, engineAuthenticator(engine));
-  const journal = await openJournal(join(data, 'journal'), { node: 'test', clock });
+  const journal = await openJournal(join(data, 'journal'), { node: 'test', clock, isLazy: true });
   const encodeEvent = createEncoder('test');
   const journalled = (): void => undefined;
   const log = new JsonLog('error', (line) => process.stderr.write(line));

@@ -29,6 +29,7 @@ export const journalWork =
   ({ signal, confirm }) => {
     const { journal, declarations } = parts;
     const writer = new ViewsWriter(parts.views(), signal);
+    let segment = journal.lastSegment;
     let suspects = new Set<string>();
     const closeDeadSessions = async (open: readonly OpenSession[]) => {
       const live = await parts.liveNodes();
@@ -49,7 +50,9 @@ export const journalWork =
       const missingEntries = await writer.advance();
       if (missingEntries > 0) await parts.recordMissing(missingEntries);
       if (tick % DEAD_AFTER === 0) await closeDeadSessions(writer.openSessions);
-      if (tick % STORE_EVERY === STORE_EVERY - 1) await store();
+      if (tick % STORE_EVERY !== STORE_EVERY - 1 && segment === journal.lastSegment) return;
+      segment = journal.lastSegment;
+      await store();
     });
     return () => Promise.all([numbering, deriving]);
   };

@@ -54,7 +54,7 @@ export async function unseal(
   logTruncation(audit, log);
   // A backup is taken while the server runs, so a restored folder always needs recovery.
   if (restore === undefined) logRecovery(recovery, log);
-  await freshRows.open(authenticator, restore !== undefined);
+  await freshRows.open(authenticator);
   if (postgres !== undefined) {
     const report = (error: Error) =>
       log.warn('the states of rows could not be read from the journal', { error });

@@ -4,16 +4,18 @@
  */
 import { once } from 'node:events';
 import { JournalError } from '../../../src/platform/audit/contract.ts';
-import { openJournal } from '../../../src/platform/audit/journal/journal.ts';
+import { openJournal } from '../../support/journal.ts';
 import { event, NODE } from '../sample.ts';
 
-const journal = await openJournal(process.argv[2] ?? '', { node: NODE });
+const journal = await openJournal(process.argv[2] ?? '', { node: NODE, isLazy: true });
+let acknowledged = 0;
 const refusals: string[] = [];
 
 async function attempt(): Promise<void> {
   const next = event();
   try {
     await journal.append(next);
+    acknowledged += 1;
     console.log(next.id);
   } catch (error) {
     refusals.push(error instanceof JournalError ? error.code : String(error));
@@ -23,11 +25,11 @@ async function attempt(): Promise<void> {
 while (refusals.length === 0) await Promise.all(Array.from({ length: 8 }, attempt));
 refusals.length = 0;
 while (refusals.length === 0) await attempt();
-const [sizeThen, code] = [journal.size, journal.failure?.code];
+const [sizeThen, code] = [acknowledged, journal.failure?.code];
 console.log(`!refused ${[...new Set(refusals)].join(' ')}, ${code}`);
 await once(process.stdin, 'data');
 refusals.length = 0;
 await Promise.all(Array.from({ length: 8 }, attempt));
-console.log(`!then ${journal.size - sizeThen} more, refused ${refusals.length}, ${journal.failure?.code}`);
+console.log(`!then ${acknowledged - sizeThen} more, refused ${refusals.length}, ${journal.failure?.code}`);
 await journal.close();
 process.exit();

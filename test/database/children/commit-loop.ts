@@ -1,5 +1,5 @@
 /**
- * Commits rows `<prefix>/<n>` with events of the same name, eight at a time, and writes each name to standard
+ * Commits rows `<prefix>/<n>` with batches of the same name, eight at a time, and writes each name to standard
  * output once its commit was answered: until it is killed, or a commit fails, whose code it writes as `!code`.
  */
 import { writeSync } from 'node:fs';
@@ -17,7 +17,7 @@ async function loop(): Promise<void> {
   while (!failed) {
     const id = `${prefix}/${n++}`;
     const put = [{ table: 'key', id, version: 1, content, mac: bytes }] as const;
-    await store.commit({ put, event: { id, envelope: bytes, body: bytes, mac: bytes } });
+    await store.commit({ put, batch: { data: Buffer.from(id), mac: bytes } });
     writeSync(1, `${id}\n`);
   }
 }

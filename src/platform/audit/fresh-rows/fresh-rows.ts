@@ -92,10 +92,10 @@ export class FreshRows {
     return this.#opened?.log.savedIndex ?? 0;
   }
 
-  /** Loads the states. The domain state MUST be loaded, and the outbox replayed. */
-  async open(authenticator: RowAuthenticator, isRestored = false): Promise<void> {
+  /** Loads the states. The domain state MUST be loaded, and the journal open. */
+  async open(authenticator: RowAuthenticator): Promise<void> {
     const log = new RowLog(this.#parts, authenticator);
-    await log.load(isRestored);
+    await log.load();
     this.#opened = { log, authenticator };
   }
 
@@ -170,7 +170,7 @@ export class FreshRows {
 
   /** Without this, a row that another node has replaced would still match this node's states. */
   async #changes(position: string, limit: number) {
-    const log = this.#parts.journal.isShared ? this.#opened?.log : undefined;
+    const log = this.#opened?.log;
     try {
       const entries = await this.#parts.store.changes(position, limit);
       for (const { table } of entries.filter(this.#isDeciding)) log?.markBehind(table);
@@ -251,7 +251,7 @@ export class FreshRows {
     };
     let keys = [...read.covered(rows)].filter(differs);
     if (keys.length === 0) return { rows, differing: [] };
-    await log.catchUp(keys);
+    await log.catchUp();
     keys = keys.filter(differs);
     // A forged row is refused by its MAC, with an error of its own. It must never be accepted.
     const present = keys.flatMap((key) => found.get(key) ?? []);

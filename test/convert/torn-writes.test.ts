@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import type { EventFacts } from '../../src/platform/audit/contract.ts';
 import { type Random, rounds, seeded } from '../support/random.ts';
-import { BODIES, flip, holds, LOG, open, put, refuses, type Written, written } from './written.ts';
+import { BODIES, flip, holds, LOG, put, read, refuses, type Written, written } from './written.ts';
 
 const KINDS = ['log', 'bodies'] as const;
 type Kind = (typeof KINDS)[number];
@@ -39,9 +39,9 @@ function wholeRecords(w: Written, left: Record<Kind, Buffer>): number {
 
 async function keeps(w: Written, left: Record<Kind, Buffer>, what: string): Promise<void> {
   await put(w, left);
-  const journal = await open(w.folder).catch((error: Error) => assert.fail(`${what}: ${error.message}`));
-  const { size } = journal;
-  await journal.close();
+  const { length: size } = await read(w.folder).catch((error: Error) =>
+    assert.fail(`${what}: ${error.message}`),
+  );
   assert.equal(size, wholeRecords(w, left), what);
 }
 

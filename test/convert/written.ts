@@ -1,17 +1,19 @@
 /** A journal of one segment whose writes are known, to be torn and damaged. */
+
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
+import { readSegments } from '../../src/convert/segments/read-segments.ts';
 import { HEADER_SIZE } from '../../src/convert/segments/segment-file.ts';
 import type { EncodedEvent, EventFacts } from '../../src/platform/audit/contract.ts';
-import { openJournal } from '../../src/platform/audit/journal/journal.ts';
-import { collect, event, NODE, temporaryFolder } from './sample.ts';
+import { collect, event, temporaryFolder } from '../audit/sample.ts';
+import { writeSegments } from './segments.ts';
 
 /** Thousands of openings are quicker where syncing costs nothing. */
 const memory = existsSync('/dev/shm') ? '/dev/shm' : undefined;
-export const open = (folder: string) => openJournal(folder, { node: NODE });
+export const read = (folder: string) => collect(readSegments(folder));
 export const LOG = '000000000000.log';
 export const BODIES = '000000000000.bodies';
 
@@ -31,16 +33,16 @@ export async function written(
   change: (index: number) => Partial<EventFacts> = () => ({}),
 ): Promise<Written> {
   const folder = await temporaryFolder(t, memory);
-  const journal = await open(folder);
+  const writes: EncodedEvent[][] = [];
   const events: EncodedEvent[] = [];
   for (const size of batches) {
     const batch = Array.from({ length: size }, (_, number) =>
       event({ resources: [], uses: [], ...change(events.length + number) }),
     );
-    await Promise.all(batch.map((each) => journal.append(each)));
+    writes.push(batch);
     events.push(...batch);
   }
-  await journal.close();
+  await writeSegments(folder, [writes]);
   const log = await readFile(join(folder, LOG));
   const bodies = await readFile(join(folder, BODIES));
   return { folder, events, log, bodies, starts: { log: starts(log), bodies: starts(bodies) } };
@@ -52,16 +54,12 @@ function starts(file: Buffer): number[] {
   return found;
 }
 
-/** Opens what the files now hold; checks that it is the first `count` events, and that more can be appended. */
+/** Checks that the files now hold the first `count` events. */
 export async function holds(folder: string, events: readonly EncodedEvent[], count: number): Promise<void> {
-  const journal = await open(folder);
-  const next = event();
-  await journal.append(next);
-  await journal.close();
-  const again = await open(folder);
-  const found = (await collect(again.read(0))).map(({ id }) => id);
-  await again.close();
-  assert.deepEqual(found, [...events.slice(0, count).map(({ id }) => id), next.id]);
+  assert.deepEqual(
+    (await read(folder)).map(({ id }) => id),
+    events.slice(0, count).map(({ id }) => id),
+  );
 }
 
 export async function put({ folder, log, bodies }: Written, changes: { log?: Buffer; bodies?: Buffer }) {
@@ -76,7 +74,7 @@ export async function refuses(
   file: string,
 ): Promise<void> {
   await put(w, changes);
-  await assert.rejects(open(w.folder), (error: Error & { code?: string }) => {
+  await assert.rejects(read(w.folder), (error: Error & { code?: string }) => {
     assert.equal(error.code, 'corrupt');
     assert.match(error.message, new RegExp(`${file}, byte \\d+: .*Nothing was changed`, 's'));
     return true;

@@ -2,11 +2,13 @@ import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
+import { readSegments } from '../../src/convert/segments/read-segments.ts';
+import { encodeRecords } from '../../src/convert/segments/records.ts';
 import { toCloudTrail } from '../../src/platform/audit/cloudtrail.ts';
 import type { EncodedEvent, EventFacts } from '../../src/platform/audit/contract.ts';
-import { openJournal } from '../../src/platform/audit/journal/journal.ts';
+import { collect, temporaryFolder } from '../audit/sample.ts';
 import { hex, readVectors } from '../support/vectors.ts';
-import { collect, event, NODE, temporaryFolder } from './sample.ts';
+import { writeSegments } from './segments.ts';
 
 interface EventVector {
   readonly name: string;
@@ -43,20 +45,16 @@ async function written(t: TestContext, version: string): Promise<string> {
 describe('the segment vector', () => {
   it('of version 1 is refused, and not truncated as a torn write', async (t) => {
     const folder = await written(t, '1');
-    await assert.rejects(openJournal(folder, { node: NODE }), /commit 3af76ff0/);
+    await assert.rejects(collect(readSegments(folder)), /commit 3af76ff0/);
     for (const [name, bytes] of Object.entries(versions[1] ?? {}))
       assert.equal((await readFile(join(folder, name))).toString('hex'), bytes, name);
   });
 
-  it('can be read entry by entry and appended to', async (t) => {
-    const journal = await openJournal(await written(t, '2'), { node: NODE });
-    t.after(() => journal.close());
-    const added = [event(), event()];
-    for (const each of added) await journal.append(each);
-    const found = await collect(journal.read(0));
-    assert.equal(found.length, 6);
+  it('can be read entry by entry', async (t) => {
+    const found = await collect(readSegments(await written(t, '2')));
+    assert.equal(found.length, 4);
     for (const [index, entry] of found.entries()) {
-      const expected = [...events, ...added][index];
+      const expected = events[index];
       assert.equal(entry.id, expected?.id);
       assert(Buffer.from(entry.envelope).equals(expected?.envelope ?? Buffer.alloc(0)));
       assert(Buffer.from(entry.body).equals(expected?.body ?? Buffer.alloc(0)));
@@ -65,10 +63,7 @@ describe('the segment vector', () => {
 
   it('matches the bytes written for the same events', async (t) => {
     const folder = await temporaryFolder(t);
-    const journal = await openJournal(folder, { node: NODE, segmentBytes: 3000 });
-    await Promise.all(events.slice(0, 2).map((each) => journal.append(each)));
-    for (const each of events.slice(2)) await journal.append(each);
-    await journal.close();
+    await writeSegments(folder, [[events.slice(0, 2), events.slice(2, 3)], [events.slice(3)]]);
     assert.equal(Object.keys(files).length, 4);
     for (const [name, bytes] of Object.entries(files)) {
       assert.equal((await readFile(join(folder, name))).toString('hex'), bytes, name);
@@ -83,14 +78,12 @@ describe('the segment vector', () => {
     bodies.writeUInt32BE((bodies.readUInt32BE(160) | 0x8000_0000) >>> 0, 160);
     body.fill(0);
     await writeFile(path, bodies);
-    const journal = await openJournal(folder, { node: NODE });
-    await journal.append(event());
-    const [, , , erased] = await collect(journal.read(0));
-    await journal.close();
+    const [, , , erased] = await collect(readSegments(folder));
     assert(erased);
     assert.deepEqual([erased.body.length, toCloudTrail(erased).userIdentity], [0, { type: 'Unknown' }]);
+    assert.deepEqual(encodeRecords([erased], 0).bodies, hex(`80000011${'00'.repeat(21)}`));
     body[0] = 1;
     await writeFile(path, Buffer.concat([bodies, (await readFile(path)).subarray(bodies.length)]));
-    await assert.rejects(openJournal(folder, { node: NODE }), { code: 'corrupt' });
+    await assert.rejects(collect(readSegments(folder)), { code: 'corrupt' });
   });
 });

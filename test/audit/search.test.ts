@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
 import type { AccountLog, AccountRange } from '../../src/platform/audit/contract.ts';
-import { type JournalOptions, openJournal } from '../../src/platform/audit/journal/journal.ts';
 import { LogSearch } from '../../src/services/cloudtrail/search.ts';
+import { openJournal, type TestJournalOptions } from '../support/journal.ts';
 import { ACCOUNT, collect, event, NODE, temporaryFolder } from './sample.ts';
 
 const OTHER = '444455556666';
@@ -19,7 +19,7 @@ const written = Array.from({ length: 96 }, (_, index) => ({
 }));
 const all = { account: ACCOUNT, from: 0, to: 1000, since: 0, until: 9000, newestFirst: false };
 
-async function fill(t: TestContext, more: Partial<JournalOptions> = {}) {
+async function fill(t: TestContext, more: Partial<TestJournalOptions> = {}) {
   const folder = await temporaryFolder(t);
   const journal = await openJournal(folder, { ...options, ...more });
   for (let at = 0; at < written.length; at += 12)
@@ -55,7 +55,7 @@ test('the index finds exactly the entries of an account, and missing, damaged or
   await check(journal);
   await journal.close();
   const files = (await readdir(folder))
-    .filter((name) => name.endsWith('.accounts'))
+    .filter((name) => name.endsWith('.index'))
     .map((name) => join(folder, name));
   const contents = () => Promise.all(files.map((file) => readFile(file, 'utf8')));
   const before = await contents();
@@ -75,11 +75,12 @@ test('retention removes the index with its segment, even during a read', async (
   const reading = journal.readAccount(all);
   await reading.next();
   now = 2 * DAY_MS;
+  journal.keepFrom(Infinity);
   await journal.append(event({ time: 5000 }));
   await collect(reading);
   assert.deepEqual(await read(journal, all), [96]);
   await journal.close();
-  assert.ok(!(await readdir(folder)).some((name) => name.endsWith('.accounts')));
+  assert.ok(!(await readdir(folder)).some((name) => name.endsWith('.index')));
 });
 
 test('pages that run out of time neither repeat nor skip an event, and too many searches are throttled', async (t) => {
