@@ -54,7 +54,7 @@ export const logProblems: Problems<WatchedLog, LogState> = {
       summary: 'Events were forged in the database, or removed from it, within the last seven days.',
       advice:
         'Find out who can write to the database. `lockholm audit tail --event JournalTampered` shows when it happened, ' +
-        'and the table `lockholm.log_refused` has what was forged.',
+        'and the file `journal/refused` or the table `lockholm.log_refused` has what was forged.',
       detect: ({ clock, audit }) => inLastWeek(clock, audit.journal.tamperedAt),
     },
     RowsRefused: {

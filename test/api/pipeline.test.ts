@@ -42,7 +42,6 @@ describe('one call through the pipeline', () => {
     assert.deepEqual(event?.more?.requestParameters, { name: 'a' });
     assert.deepEqual(event?.more?.responseElements, { runs: 1 });
     assert.equal(event?.more?.userIdentity.accountId, account);
-    assert.deepEqual(server.dropped, [event?.id]);
   });
 
   test('a read answers with its output and leaves an event', async () => {
@@ -59,7 +58,6 @@ describe('one call through the pipeline', () => {
         ['GetNote', true],
       ],
     );
-    assert.equal(server.dropped.length, 1);
   });
 
   test('a failure after authentication is journalled with its error', async () => {
@@ -256,14 +254,12 @@ describe('one call through the pipeline', () => {
       events.map(({ name, errorCode }) => [name, errorCode]),
       [['PutAndFail', undefined]],
     );
-    assert.equal(server.dropped.length, 1);
   });
 
   test('while the journal is unavailable, every call fails and the health check reports it', async () => {
     server.journal.broken = true;
     const change = await server.call('PutNote', { Name: 'a', Text: 'x' });
     assert.deepEqual([change.status, JSON.parse(change.body).__type], [500, 'InternalFailure']);
-    assert.deepEqual(server.dropped, []);
     assert.equal((await server.call('GetNote', { Name: 'a' })).status, 500);
     const health = await server.send('GET', '/healthz', {});
     assert.equal(health.status, 503);

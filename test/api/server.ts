@@ -68,8 +68,6 @@ export interface TestServer {
   readonly port: number;
   readonly operatorSocket: string;
   readonly logged: string[];
-  /** Ids of events whose outbox rows can go. */
-  readonly dropped: string[];
   /** A signed call of the notes service. */
   call(operation: string, input: unknown, options?: Partial<ToSign>): Promise<Answer>;
   /** Signed or not, as the headers say. */
@@ -88,7 +86,7 @@ export async function startServer(
   world.clock.ms = Date.now();
   const notes = new Notes(world.rows);
   const journal = new Breakable(await openJournal(join(folder, 'journal'), { node: 'test', isLazy: true }));
-  const [logged, dropped]: [string[], string[]] = [[], []];
+  const logged: string[] = [];
   const log = new JsonLog('debug', (line) => logged.push(line));
   const pipeline = new Pipeline({
     clientOf: ({ sourceIp }) => ({ sourceIp, tlsVersion: undefined }),
@@ -98,7 +96,6 @@ export async function startServer(
     authorizer: ownerAuthorizer,
     clock: world.clock,
     log,
-    journalled: (id) => dropped.push(id),
     catchUp,
   });
   const signatures = new SigV4Verifier(world);
@@ -156,7 +153,6 @@ export async function startServer(
     port,
     operatorSocket,
     logged,
-    dropped,
     send,
     call(operation, input, options = {}) {
       const body = typeof input === 'string' ? input : JSON.stringify(input);

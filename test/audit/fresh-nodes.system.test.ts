@@ -21,7 +21,7 @@ async function inThisProcess(t: TestContext) {
   const { store, clock, open, closing } = await emptyDatabase(t, await postgres.createDatabase());
   const table = defineTable<object>({ ...untypedTable('policy'), isDeciding: true });
   const log = { info() {}, warn() {}, error() {} };
-  const parts = { clock, home, log, encodeEvent: createEncoder('n'), journalled() {} };
+  const parts = { clock, home, log, encodeEvent: createEncoder('n') };
   const start = async () => {
     const journal = closing.adopt(await open(), (opened) => opened.close());
     const fresh = new FreshRows({ ...parts, journal, store: journal.journalCommits(store) }, [table]);

@@ -45,7 +45,7 @@ async function setUp(t: TestContext) {
     await destroy();
   });
   const home = { account: '999999999999', region: 'us-east-1' };
-  const parts = { journal, clock, home, log: silent, encodeEvent: createEncoder('n'), journalled() {} };
+  const parts = { journal, clock, home, log: silent, encodeEvent: createEncoder('n') };
   /** Like a start after a kill: nothing is saved first. */
   const start = async (through: Store = store) => {
     await journal.settled();

@@ -1,8 +1,11 @@
 /** The journal on its local store. test/audit/postgres-journal.system.test.ts runs the same suite on PostgreSQL. */
+
 import assert from 'node:assert/strict';
+import { createSecretKey } from 'node:crypto';
 import { cp, readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
+import { rowIsAuthentic, rowMac, writerKey } from '../../src/engine/rows.ts';
 import { entryFacts } from '../../src/platform/audit/entry.ts';
 import { encodeFrame, findFrames } from '../../src/platform/audit/journal/local/frames.ts';
 import { type BlockMeta, blocksPath } from '../../src/platform/audit/journal/local/segments.ts';
@@ -10,6 +13,7 @@ import { openLocalStore } from '../../src/platform/audit/journal/local/store.ts'
 import { row } from '../database/fixtures.ts';
 import { temporaryStore } from '../database/temporary.ts';
 import { openJournal, type TestJournalOptions } from '../support/journal.ts';
+import { hex, readVectors } from '../support/vectors.ts';
 import { journalSuite } from './journal-suite.ts';
 import { ACCOUNT, collect, event, NODE, temporaryFolder } from './sample.ts';
 
@@ -38,6 +42,24 @@ journalSuite('a journal in a folder', async (t) => {
   const [folder, { store: rows, destroy }] = [await temporaryFolder(t), await temporaryStore()];
   t.after(destroy);
   return { rows, openStore: () => openLocalStore(folder, rows, 400_000) };
+});
+
+it('the vector is read: a block, and a batch that waits in the spool', async (t) => {
+  const { rowKey, files, envelopes } = readVectors<{
+    rowKey: string;
+    files: Record<string, string>;
+    envelopes: string[];
+  }>('journal-local');
+  const [folder, key] = [await temporaryFolder(t), createSecretKey(hex(rowKey))];
+  for (const [name, bytes] of Object.entries(files)) await writeFile(join(folder, name), hex(bytes));
+  const found = await entriesIn(folder, {
+    authenticator: {
+      authenticate: async (rows) => rows.map((each) => rowMac(key, each)),
+      verify: async (rows) => rows.map((each) => rowIsAuthentic(key, each, each.mac)),
+      writerKeys: async (name) => [createSecretKey(writerKey(key, name))],
+    },
+  });
+  assert.deepEqual([found.map(({ envelope }) => String(envelope)), found.length], [envelopes, 2]);
 });
 
 describe('the spool', () => {

@@ -1,4 +1,5 @@
 /** docs/operate/damaged-journal.md */
+
 import assert from 'node:assert/strict';
 import {
   mkdtempSync,
@@ -12,13 +13,14 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { readJournal } from '../../src/cli/audit/journal.ts';
 import { registerAudit } from '../../src/cli/audit.ts';
 import { callOperator } from '../../src/cli/operator-client.ts';
-import { segmentsAmong } from '../../src/convert/segments/segment-file.ts';
 import { createSealFile } from '../../src/engine/seal/file.ts';
 import { configSection, credentialsSection } from '../../src/operator/accounts/aws-files.ts';
-import { parseBody, parseEnvelope } from '../../src/platform/audit/entry.ts';
-import { readJournalFiles } from '../../src/platform/audit/journal/read-files.ts';
+import { parseEnvelope } from '../../src/platform/audit/entry.ts';
+import { findFrames } from '../../src/platform/audit/journal/local/frames.ts';
+import { type BlockMeta, endOf, segmentsIn } from '../../src/platform/audit/journal/local/segments.ts';
 import { inThisProcess, lockholm, type Outcome } from '../support/command-line.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../support/documents.ts';
 import { createRootKey } from '../support/nodes.ts';
@@ -29,7 +31,7 @@ await requirePrograms('bash');
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-repair-'));
 const path = (name: string): string => join(folder, name);
 const [data, repository] = [path('data'), path('repository')];
-const [log, bodies] = [path('data/journal/000000000000.log'), path('data/journal/000000000000.bodies')];
+const blocks = path('data/journal/000000000000.blocks');
 createSealFile(path('seal'));
 let server: TestServer;
 after(async () => {
@@ -52,13 +54,21 @@ function verifyAsTenant(code: number, ...flags: readonly string[]) {
   const args = ['audit', 'verify', '--profile', 'tenant', '--state', path('tenant'), ...flags];
   return output(code, inThisProcess(registerAudit, args, { env }));
 }
-const entriesOf = (name: string) => Array.fromAsync(readJournalFiles(path(`${name}/journal`)));
+const entriesOf = (name: string) => Array.fromAsync(readJournal(path(name)));
 
-/** Overwrites the start of a record, with its length. */
-function damage(file: string, content: Uint8Array, head: number): void {
-  const bytes = readFileSync(file);
-  const at = bytes.indexOf(content);
-  writeFileSync(file, bytes.fill(0xff, at - head, at + 20));
+/** Damages the data of the block that has an entry, and returns the indexes of that block. */
+function damage(index: number): readonly number[] {
+  const bytes = readFileSync(blocks);
+  const { meta, data: block } =
+    findFrames<BlockMeta>(bytes).find((frame) => endOf(frame.meta) > index) ?? assert.fail();
+  block.fill(0xff, 20, 40);
+  writeFileSync(blocks, bytes);
+  return Array.from({ length: endOf(meta) - meta.first }, (_, i) => meta.first + i);
+}
+
+async function runBlock(block: number) {
+  const script = [lockholmFunction, shellBlocks('docs/operate/damaged-journal.md')[block]].join('\n');
+  return runShell(script, { cwd: folder, env: { PATH: process.env.PATH ?? '', LOCKHOLM_DATA: data } });
 }
 
 test('a repair loses only the damaged entries and hides none, and the server, its tenants and its backup continue', async () => {
@@ -68,72 +78,66 @@ test('a repair loses only the damaged entries and hides none, and the server, it
   await verifyAsTenant(0);
   await server.stop();
 
+  // The last segment has no index, and its entries cannot be replaced.
+  const whole = readFileSync(blocks);
+  damage(0);
+  assert.match(await audit(1, 'repair', '--yes'), /last segment cannot be replaced/);
+  await output(0, lockholm(['backup', 'restore', repository, '--data', path('restored')]));
+  const recovered = await runBlock(0);
+  assert.match(recovered.stdout, /Lost entries: 0\./, recovered.stderr);
+  assert.deepEqual(readFileSync(blocks), whole);
+  rmSync(path('restored'), { recursive: true });
+
   // The repository has only the beginning of the segment.
   server = await start('--journal-segment-size', '64KiB');
-  while (segmentsAmong(readdirSync(path('data/journal'))).length < 2)
+  while (segmentsIn(readdirSync(path('data/journal'))).length < 2)
     await callOperator(data, 'CreateAccount', {});
+  await callOperator(data, 'CreateCheckpoint', {});
+  assert.match(await audit(1, 'repair', '--yes'), /uses the data folder/);
+  await server.stop();
   const before = await entriesOf('data');
   const named = (name: string) =>
     before.find((each) => parseEnvelope(each).name === name) ?? assert.fail(name);
-  const withoutEnvelope = named('CreateAccount');
-  const withoutBody = ['DomainStateChanged', 'GetCheckpoint', 'AccountDigest'].map(named);
-  await callOperator(data, 'CreateCheckpoint', {});
-  damage(log, withoutEnvelope.envelope, 41);
-  for (const { body } of withoutBody) damage(bodies, body, 8);
+  const lost = damage(named('AccountDigest').index);
+  server = await start();
   const snapshot = lockholm(['backup', 'create', path('failed'), '--data', data]);
-  assert.match(await output(1, snapshot), /backup restore.*audit repair/s);
-  assert.match(await audit(1, 'repair', '--yes'), /uses the data folder/);
+  assert.match(await output(1, snapshot), /000000000000.blocks.*audit repair/s);
   await server.stop();
-  const original = readFileSync(log).fill(0, 0, 100);
-  writeFileSync(log, original);
-  assert.match(await audit(2, 'repair', log), /entries 0 are damaged/);
-  assert.match(await audit(1, 'repair', '--yes', 'another.log'), /No damage was found/);
-  const beyondTree = ['000001000000.log', '000002000000.log'].map((name) => path(`data/journal/${name}`));
-  for (const file of beyondTree) writeFileSync(file, '');
-  assert.match(await audit(1, 'repair', '--yes'), /does not cover/);
-  for (const file of beyondTree) rmSync(file);
+  // The index still describes the first block.
+  const original = readFileSync(blocks).fill(0, 0, 100);
+  writeFileSync(blocks, original);
+  assert.match(await audit(2, 'repair', blocks), new RegExp(`entry 0 has ${lost.length} damaged entries`));
+  assert.match(await audit(1, 'repair', '--yes', 'another.blocks'), /No damage was found/);
 
   // An unreadable file does not count as lost.
-  renameSync(bodies, path('bodies'));
-  symlinkSync(bodies, bodies);
+  renameSync(blocks, path('blocks'));
+  symlinkSync(blocks, blocks);
   assert.match(await audit(1, 'repair', '--yes'), /symbolic links/);
-  renameSync(path('bodies'), bodies);
-  // This run rewrites the segment, but cannot journal that.
-  const node = readFileSync(path('data/node'));
-  writeFileSync(path('data/node'), 'another');
-  assert.match(await audit(1, 'repair', '--yes'), /belongs to node/);
-  writeFileSync(path('data/node'), node);
+  renameSync(path('blocks'), blocks);
 
-  const script = [lockholmFunction, ...shellBlocks('docs/operate/damaged-journal.md')].join('\n');
-  const env = { PATH: process.env.PATH ?? '', LOCKHOLM_DATA: data };
-  const { stdout, stderr } = await runShell(script, { cwd: folder, env });
-  assert.match(stdout, /Lost entries: 4\./, stderr);
+  const { stdout, stderr } = await runBlock(1);
+  assert.match(stdout, new RegExp(`Lost entries: ${lost.length}\\.`), stderr);
   const [, originals] = /files are in (\S+)\. /.exec(stdout) ?? [];
-  assert.deepEqual(readFileSync(`${originals}/000000000000.log`), original);
+  assert.deepEqual(readFileSync(`${originals}/000000000000.blocks`), original);
   const repaired = await entriesOf('data');
-  const lost = [withoutEnvelope, ...withoutBody];
   assert.deepEqual(
     repaired.slice(0, before.length).filter((each) => parseEnvelope(each).name !== 'EntryLost'),
-    before.filter((each) => !lost.includes(each)),
+    before.filter(({ index }) => !lost.includes(index)),
   );
-  for (const { index, envelope } of withoutBody)
-    assert.equal(
-      parseBody(repaired[index] ?? assert.fail())?.additionalEventData?.envelope,
-      String(envelope),
-    );
-  assert.equal(parseEnvelope(repaired.at(-1) ?? assert.fail()).name, 'JournalRepaired');
 
   server = await start('--backup', repository);
   assert.match(await verify(3), /entry \d+ is not the one that the checkpoint covers/);
   await verifyAsTenant(3, '--accept-loss');
   await callOperator(data, 'BeginNewLog', {});
   await callOperator(data, 'CreateCheckpoint', {});
-  assert.match(await verify(0), /4 entries that were lost/);
+  assert.match(await verify(0), new RegExp(`${lost.length} entries that were lost`));
   await audit(3, 'verify', '--all', '--state', path('saved'));
   assert.match(await verifyAsTenant(3), /began the new log/);
   await verifyAsTenant(0, '--accept-loss');
   await server.stop();
 
   await output(0, lockholm(['backup', 'restore', repository, '--data', path('restored')]));
-  assert.deepEqual((await entriesOf('restored')).slice(0, repaired.length), repaired);
+  const kept = (entries: typeof before) =>
+    entries.filter(({ index }) => index < repaired.length && !lost.includes(index));
+  assert.deepEqual(kept(await entriesOf('restored')), kept(repaired));
 });

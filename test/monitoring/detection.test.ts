@@ -29,7 +29,7 @@ test('a flood of failed requests becomes one small event after a minute, without
   const journal = await openJournal(folder, { node: NODE, isLazy: true });
   const clock = { time: Date.now(), now: () => clock.time };
   const failures = new FailedAuthentication(
-    { journal, clock, encodeEvent: createEncoder(NODE), journalled() {}, region: HOME_REGION },
+    { journal, clock, encodeEvent: createEncoder(NODE), region: HOME_REGION },
     log,
   );
   t.mock.timers.enable({ apis: ['setTimeout'] });

@@ -67,7 +67,6 @@ export interface TestNode {
   readonly parts: {
     readonly journal: TestJournal;
     readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
-    readonly journalled: (id: string) => void;
     readonly clock: { now(): number };
     readonly region: typeof REGION;
     readonly log: (event: string, facts: object) => void;
@@ -103,7 +102,6 @@ export async function startNode(
   const parts = {
     journal,
     encodeEvent: createEncoder(NODE),
-    journalled: () => undefined,
     clock,
     region: REGION,
     log: (event: string, facts: object) => logged.push(`${event} ${JSON.stringify(facts)}`),

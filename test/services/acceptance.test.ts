@@ -1,6 +1,7 @@
 /** What must hold for every service in src/services/index.ts. The tests share one server, and run in order. */
 
 import assert from 'node:assert/strict';
+import { existsSync } from 'node:fs';
 import { copyFile, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -13,7 +14,7 @@ import { callOperator } from '../../src/cli/operator-client.ts';
 import { domainKeyOf } from '../../src/engine/protocol/token-header.ts';
 import { indexesOf } from '../../src/log/rebuild-indexes.ts';
 import { allTables, tables } from '../../src/operator/subsystems.ts';
-import { journalPath, storePath } from '../../src/platform/files/data-files.ts';
+import { storePath } from '../../src/platform/files/data-files.ts';
 import { principalOf } from '../../src/platform/service/definition.ts';
 import type { TokenRow } from '../../src/seal/domain-keys/token-rows.ts';
 import { tokenOf, tokenTables } from '../../src/seal/domain-keys/token-rows.ts';

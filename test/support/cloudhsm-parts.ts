@@ -62,7 +62,7 @@ export async function startCloudHsm(): Promise<TestCloudHsm> {
   const rows = await openRows(store, engineAuthenticator(engines.engine));
   const journal = await openJournal(join(data, 'journal'), { node: 'test', clock, isLazy: true });
   const encodeEvent = createEncoder('test');
-  const common = { rows, journal, encodeEvent, clock, journalled: () => undefined };
+  const common = { rows, journal, encodeEvent, clock };
 
   const secret = randomBytes(32);
   const host = new Host({

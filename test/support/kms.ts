@@ -106,11 +106,10 @@ export async function startKms({
   const clock = { time: Date.parse('2026-01-15T12:00:00Z'), now: () => clock.time };
   const journal = await openJournal(join(folder, 'journal'), { node: 'test', clock, isLazy: true });
   const encodeEvent = createEncoder('test');
-  const journalled = (): void => undefined;
   const logged: string[] = [];
   const startNode = async (store: Store) => {
     const rows = await openRows(store, engineAuthenticator(engine));
-    const events = serviceEvents('kms.amazonaws.com', { encodeEvent, rows, journal, clock, journalled });
+    const events = serviceEvents('kms.amazonaws.com', { encodeEvent, rows, journal, clock });
     const erase = coalesceRuns(() => store.erase());
     const keyStores = bindKeyStores({ ...noClusters, ...given, rows, engine, events, clock, erase });
     const kms = bindKms({
@@ -142,7 +141,6 @@ export async function startKms({
       clientOf: ({ sourceIp }) => ({ sourceIp, tlsVersion: undefined }),
       clock,
       log,
-      journalled,
     });
     const bound = new Map(
       bindOperations(buildService(kmsService, kms)).map((each) => [each.operation.name, each]),

@@ -73,7 +73,6 @@ export async function startOperator(options: TestOperatorOptions = {}): Promise<
   const rows = await openRows(store, engineAuthenticator(engine));
   const journal = await openJournal(join(data, 'journal'), { node: 'test', clock, isLazy: true });
   const encodeEvent = createEncoder('test');
-  const journalled = (): void => undefined;
   const log = new JsonLog('error', (line) => process.stderr.write(line));
   const guard = new ClockGuard({ rows, lastTime: () => journal.lastTime });
   const runner = new JobRunner({
@@ -124,7 +123,6 @@ export async function startOperator(options: TestOperatorOptions = {}): Promise<
     authorizer: ownerAuthorizer,
     clock,
     log,
-    journalled,
   });
   const caller = operatorCaller(UID, OPERATOR_ACCOUNT);
   const operations = [
@@ -144,7 +142,7 @@ export async function startOperator(options: TestOperatorOptions = {}): Promise<
     engines,
     rows,
     parts,
-    events: { journal, encodeEvent, journalled, clock, region },
+    events: { journal, encodeEvent, clock, region },
     clock,
     runner,
     call: (operation, input = {}) => callUnchecked(data, operation, input),

@@ -3,7 +3,7 @@
  * wherever a segment of the store begins, so every node derives the same files, and retention removes whole segments.
  */
 
-import { type Hash } from 'node:crypto';
+import type { Hash } from 'node:crypto';
 import { encodeRecords, recordSizes } from '../../convert/segments/records.ts';
 import {
   chainStart,
@@ -31,7 +31,7 @@ import { type SegmentStart, segmentId, segmentTable } from '../nodes/records.ts'
 import { COPY_CHUNK, type ReadChunk } from '../repository/copies.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import { copyName } from '../repository/repository.ts';
-import { type Instant, type JournalRange } from './source.ts';
+import type { Instant, JournalRange } from './source.ts';
 
 /** Part of the format: with another size, a node would contradict the points that another has written. */
 const SEGMENT_BYTES = 256 * 1024 * 1024;

@@ -160,7 +160,12 @@ export class PointWriter {
     const { point, ...instant } = await this.#cut(withSnapshot);
     if (this.#isFirstWrite && before?.hasChanges === false) await recopySegments(repository, instant, before);
     this.#isFirstWrite = false;
-    if (before && !withSnapshot && (await this.#isRedundant(point, before))) {
+    if (
+      before &&
+      !withSnapshot &&
+      instant.unnumbered.length === 0 &&
+      (await this.#isRedundant(point, before))
+    ) {
       await this.#release(instant.cut);
       return before;
     }

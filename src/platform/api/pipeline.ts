@@ -37,8 +37,6 @@ export interface PipelineParts {
   readonly authorizer: Authorizer;
   readonly clock: Clock;
   readonly log: Log;
-  /** Called once an event that was committed with a change is in the journal, so that its outbox row can be dropped. */
-  readonly journalled: (eventId: string) => void;
   readonly clientOf: (head: HttpHead) => Client;
   /** On several nodes, every call first awaits this (database/catch-up.ts). */
   readonly catchUp?: (() => Promise<void>) | undefined;
@@ -351,8 +349,6 @@ export class Pipeline {
       this.#waitForJournal();
       throw toServiceError(error, call.bound.faults);
     }
-    if (call.committed === undefined) return;
-    for (const { id } of [event, ...(event.copies ?? [])]) this.#parts.journalled(id);
   }
 
   /** Marks the pipeline as unready until the journal accepts another entry. */

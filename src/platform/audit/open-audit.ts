@@ -41,11 +41,6 @@ export interface DeclarationList {
 export interface Audit {
   readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
   readonly journal: BlockJournal;
-  /**
-   * MUST be called for each event that was committed with rows, once it is in the journal. MUST NOT be called before
-   * `begin`.
-   */
-  readonly journalled: (eventId: string) => void;
   readonly sessions: Pick<CounterSessions, 'opened' | 'ended'>;
   readonly lastUsage: LastUsage;
   /** Returns the counts of ciphertexts, data keys and plaintexts that a key has produced. */
@@ -132,7 +127,6 @@ export function openAudit(options: AuditOptions): Audit {
   return {
     encodeEvent,
     journal,
-    journalled: () => undefined,
     sessions,
     lastUsage: {
       get: async (keyArn) => (await views()).lastUsage.get(keyArn),

@@ -2,7 +2,7 @@
  * Checks that every store makes before it reads or writes. A malformed change is a programming error, so these
  * functions throw RangeError, not StoreError.
  */
-import { type RowRef, type StoreChange, type TableName } from './contract.ts';
+import type { RowRef, StoreChange, TableName } from './contract.ts';
 
 /**
  * Enough for a bucket name, the longest S3 key as encoded in version rows, and a version. PostgreSQL limits an index

@@ -27,8 +27,6 @@ export interface ServiceEventParts {
   readonly rows: Rows;
   readonly journal: Journal;
   readonly clock: Clock;
-  /** Called when the outbox row of the event may be deleted. */
-  readonly journalled: (eventId: string) => void;
 }
 
 export interface EventStart {
@@ -52,7 +50,7 @@ export interface EventsOf<Name extends string> {
 /** Returns a service's event recorder. `commit` stores a change and its event atomically, then journals the event. */
 export function serviceEvents(
   source: string,
-  { encodeEvent, rows, journal, clock, journalled }: ServiceEventParts,
+  { encodeEvent, rows, journal, clock }: ServiceEventParts,
 ): EventsOf<string> {
   return {
     begin: () => ({ eventId: randomUUID(), time: clock.now() }),
@@ -78,7 +76,6 @@ export function serviceEvents(
       });
       await rows.commit({ ...change, event });
       await journal.append(event);
-      for (const { id } of [event, ...(event.copies ?? [])]) journalled(id);
     },
   };
 }

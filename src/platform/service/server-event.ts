@@ -10,8 +10,6 @@ import { OPERATOR_ACCOUNT } from './operator/operation.ts';
 export interface EventParts {
   readonly journal: Journal;
   readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
-  /** Called with the id of each event that was committed with rows, once it is in the journal. */
-  readonly journalled: (eventId: string) => void;
   readonly clock: Clock;
   /** The Region that such entries have. */
   readonly region: Region;
@@ -58,15 +56,12 @@ export function encodeServerEvent(
   });
 }
 
-/**
- * Calls `commit`, which must write the rows and the event in one transaction, then appends the event to the journal.
- */
+/** Calls `commit`, which must write the rows and the event in one transaction, and resolves when the journal has it. */
 export async function commitWithEvent(
-  { journal, journalled }: EventParts,
+  { journal }: EventParts,
   event: EncodedEvent,
   commit: (event: EncodedEvent) => Promise<unknown>,
 ): Promise<void> {
   await commit(event);
   await journal.append(event);
-  for (const { id } of [event, ...(event.copies ?? [])]) journalled(id);
 }

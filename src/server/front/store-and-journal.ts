@@ -93,8 +93,8 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
     liveNodes: async (rows) => new Set([node, ...(await liveNodes(rows)).map(({ id }) => id)]),
     retentionDays: () => (retention.isPaused() ? undefined : live.current.journalRetentionDays || undefined),
   });
-  const { encodeEvent, journalled } = audit;
-  const events = { journal, encodeEvent, journalled, clock, region: HOME_REGION };
+  const { encodeEvent } = audit;
+  const events = { journal, encodeEvent, clock, region: HOME_REGION };
   const freshRows: FreshRows = new FreshRows({ ...events, store, home, log }, allTables);
   return {
     store: freshRows.store,

@@ -30,7 +30,6 @@ export interface RowLogParts {
   readonly store: Store;
   readonly journal: ServerJournal;
   readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
-  readonly journalled: (eventId: string) => void;
   /** No tenant may read this account's log, because the entries name the rows of all accounts. */
   readonly home: EventAccount;
   readonly clock: Clock;
