@@ -1,7 +1,6 @@
 /** What happens to a server without an attacker must neither hold it nor stop its checkpoints. */
 
 import assert from 'node:assert/strict';
-import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { ApiClient } from '../../src/cli/api-client.ts';
@@ -16,7 +15,6 @@ import { engineAuthenticator } from '../../src/platform/database/engine-authenti
 import { openRows } from '../../src/platform/database/rows.ts';
 import { defineTable, untypedTable } from '../../src/platform/database/table.ts';
 import { withCommit } from '../../src/platform/database/with-commit.ts';
-import { journalPath } from '../../src/platform/files/data-files.ts';
 import { engines, folder, setUp } from '../log/tree-site.ts';
 import { ACCOUNT, REGION, startNode } from '../operator/node.ts';
 import { anyCaller } from '../support/any-service.ts';
@@ -75,7 +73,7 @@ async function requireNoAlarm(server: TestServer): Promise<void> {
 
 test("retention, after which a tenant's check fails only if it had not seen the entries", async (t) => {
   const data = join(folder.path, 'expiring');
-  const args = ['--journal-segment-size', '64KiB', '--journal-retention-days', '1'];
+  const args = ['--journal-segment-size', '64KiB'];
   const NODE_OPTIONS = `--import ${import.meta.resolve('../orders/clock-ahead.ts')}`;
   let server = await startProcess({ data, args });
   t.after(() => server.stop());
@@ -94,19 +92,21 @@ test("retention, after which a tenant's check fails only if it had not seen the 
     for (let i = 0; i < 60; i++) await anyCaller(server)('kms:ListKeys', {});
   };
   const early = await check();
-  // The next check is at the start of a segment. If one ended just after it, the entries in between would expire unseen.
-  const segments = async () => (await readdir(journalPath(data))).filter((name) => name.endsWith('.blocks'));
-  while ((await segments()).length < 2) await anyCaller(server)('kms:ListKeys', {});
+  await server.stop();
+  // A segment ends after a day, so the next check is in a new one. Requests must be signed with the same time.
+  const env = { NODE_OPTIONS, CLOCK_AHEAD_MS: String(3 * DAY_MS) };
+  t.mock.timers.enable({ apis: ['Date'], now: Date.now() + 3 * DAY_MS });
+  server = await startProcess({ data, args, env });
   const late = await check(early.saved);
   await server.stop();
-  // Requests are signed with the present time, so only the server that expires entries is ahead.
-  server = await startProcess({ data, args, env: { NODE_OPTIONS, CLOCK_AHEAD_MS: String(3 * DAY_MS) } });
+  args.push('--journal-retention-days', '1');
+  server = await startProcess({ data, args, env });
   while ((await firstRetained(data)) === 0) {
     await fill();
     await requireNoAlarm(server);
   }
   await server.kill();
-  server = await startProcess({ data, args });
+  server = await startProcess({ data, args, env });
   await requireNoAlarm(server);
   assert.equal((await check()).hasGap, true);
   await assert.rejects(check(early.saved), /have expired, but the last check ended/);

@@ -97,10 +97,10 @@ test('the leader builds the tree of a journal whose beginning is gone, and reten
   const { journal } = site.node;
   const expire = async () => {
     await site.write(300, ACCOUNT, 'Test', 1000);
+    t.mock.timers.tick(3 * 86_400_000);
     for (const _ of [1, 2]) await site.write(1);
   };
-  // The entry of the domain state is recent, so the clock must be ahead of it.
-  t.mock.timers.enable({ apis: ['Date'], now: Date.now() + 3 * 86_400_000 });
+  t.mock.timers.enable({ apis: ['Date'], now: Date.now() });
   journal.keepFrom(Number.POSITIVE_INFINITY);
   // The domain moves that limit in the background.
   t.mock.method(journal, 'keepFrom', () => undefined);

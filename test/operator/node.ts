@@ -36,6 +36,7 @@ import { commitWithEvent } from '../../src/platform/service/server-event.ts';
 import { Domain } from '../../src/seal/domain-keys/domain.ts';
 import { reloadingEngine } from '../../src/seal/domain-keys/reloading-engine.ts';
 import { ROTATION_JOB, rotationJob } from '../../src/seal/domain-keys/rotation.ts';
+import { requireStateOfJournal } from '../../src/seal/domain-keys/state-row.ts';
 import { iamService } from '../../src/services/iam/index.ts';
 import { kmsService } from '../../src/services/kms/index.ts';
 import type { KeyRecord } from '../../src/services/kms/key.ts';
@@ -134,6 +135,7 @@ export async function startNode(
     wake: () => undefined,
   });
   try {
+    await requireStateOfJournal(files, store);
     await domain.load();
     await journal.open(authenticator, NODE);
     await journal.catchUp();

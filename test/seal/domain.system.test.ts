@@ -162,7 +162,7 @@ describe('the domain state of a server', () => {
     await start();
     await nodes.pop()?.stop();
     await forgetDomain();
-    await assert.rejects(start({ database: 'other.db' }), { code: 'lost', message: /epoch 1/ });
+    await assert.rejects(start({ database: 'other.db' }), { code: 'lost', message: /database was lost/ });
   });
 
   it('refuses another seal', async () => {

@@ -19,14 +19,8 @@ import type { Tables } from '../../platform/database/table.ts';
 import { settingTable } from '../../platform/database/table.ts';
 import { commitWithEvent, type EventParts, encodeServerEvent } from '../../platform/service/server-event.ts';
 import { errorOrigin, type Log } from '../../wire/process-log.ts';
-import { alteredState, JOURNAL_LOST, lostState, notDev, staleState, stateRefused } from './errors.ts';
-import {
-  type RecordedState,
-  RecordedStates,
-  type RecordingJournal,
-  recordedSince,
-  STATE_EVENT,
-} from './recorded-state.ts';
+import { alteredState, JOURNAL_LOST, notDev, staleState, stateRefused } from './errors.ts';
+import { type RecordedState, RecordedStates, type RecordingJournal, STATE_EVENT } from './recorded-state.ts';
 import { encodeState, readState, type SealedState, type StoredState, sealedHash } from './state-row.ts';
 import { guardTokens } from './token-guard.ts';
 
@@ -231,9 +225,7 @@ export class Domain {
 
   /** Creates and stores the first state. `start` journals it, like any stored state that the journal lacks. */
   async #create(): Promise<StoredState> {
-    const { engine, journal, store } = this.#parts;
-    const { epoch: known } = await recordedSince(journal);
-    if (known > 0) throw lostState(known);
+    const { engine, store } = this.#parts;
     const { blob, epoch } = await engine.call('createDomain', { dev: this.#parts.dev === true });
     const first = { blob: Buffer.from(blob), epoch, version: 1 };
     await store.commit({ put: [encodeState(first, first.version)] });

@@ -29,10 +29,10 @@ export const staleState = (stored: number, recorded: number): DomainError =>
   );
 
 /** The error for an empty store whose journal records the epoch `recorded`. */
-export const lostState = (recorded: number): DomainError =>
+export const lostState = (): DomainError =>
   new DomainError(
     'lost',
-    `the database is empty, and the journal records a domain state of epoch ${recorded}: the database was lost or ` +
+    'there is a journal, but the domain state that it belongs to is missing: the database was lost or ' +
       `taken away, and a new one could read nothing of what was encrypted. ${RESTORE}`,
   );
 

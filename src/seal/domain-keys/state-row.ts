@@ -4,6 +4,7 @@ import { hash } from 'node:crypto';
 import { canonicalJson } from '../../core/canonical-json.ts';
 import type { JournalStore } from '../../platform/audit/journal/store.ts';
 import type { Row, Store } from '../../platform/database/contract.ts';
+import { lostState } from './errors.ts';
 
 export const domainRow = { table: 'domain', id: 'state' } as const;
 
@@ -38,9 +39,8 @@ export function decodeState({ version, content }: Pick<Row, 'version' | 'content
   return { epoch, blob: Buffer.from(blob, 'base64'), version };
 }
 
-/** Rejects with JournalError if the database has a journal but no domain state. */
+/** Rejects with DomainError if there is a journal but no domain state. */
 export async function requireStateOfJournal(journal: JournalStore, store: Store): Promise<void> {
   // A new domain state would hide that the keys of this journal were lost.
-  if ((await journal.readHead()) !== undefined && (await readState(store)) === undefined)
-    throw journal.damaged('the domain state that it belongs to is missing');
+  if ((await journal.readHead()) !== undefined && (await readState(store)) === undefined) throw lostState();
 }

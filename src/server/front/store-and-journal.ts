@@ -62,7 +62,7 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
   const journal = closing.adopt(new BlockJournal({ ...identity, store: journalStore, fence }), (open) =>
     open.close(),
   );
-  if (postgres !== undefined) await requireStateOfJournal(journalStore, postgres);
+  await requireStateOfJournal(journalStore, database);
   const journalOperation = postgres && (await offerJournal(journal, data, closing));
   const refusesInOutage = () => live.current.backupOutage === 'refuse';
   const commits =
