@@ -94,12 +94,10 @@ test('a repair loses only the damaged entries and hides none, and the server, it
     await callOperator(data, 'CreateAccount', {});
   await callOperator(data, 'CreateCheckpoint', {});
   assert.match(await audit(1, 'repair', '--yes'), /uses the data folder/);
-  await server.stop();
   const before = await entriesOf('data');
   const named = (name: string) =>
     before.find((each) => parseEnvelope(each).name === name) ?? assert.fail(name);
   const lost = damage(named('AccountDigest').index);
-  server = await start();
   const snapshot = lockholm(['backup', 'create', path('failed'), '--data', data]);
   assert.match(await output(1, snapshot), /000000000000.blocks.*audit repair/s);
   await server.stop();
