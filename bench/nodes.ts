@@ -2,8 +2,11 @@
  * Compares the CPU time of Encrypt on SQLite and on nodes, with PostgreSQL included. Each node gets the same number of
  * connections. Arguments: the numbers of nodes to try. It takes `ROUNDS`, `TURN_SECONDS` and `CONNECTIONS` from the environment.
  */
-import { readFileSync } from 'node:fs';
+
+import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { JournalFiles } from '../src/platform/audit/journal/read-files.ts';
+import { journalPath } from '../src/platform/files/data-files.ts';
 import { startNodes } from '../test/support/nodes.ts';
 import { sql, startPostgres } from '../test/support/postgres.ts';
 import { startServer, type TestServer } from '../test/support/server.ts';
@@ -64,3 +67,10 @@ for (const count of counts) {
       `${sqlite.toFixed(0)} µs; ${journal?.bytes.toFixed(0)} bytes of journal for each call`,
   );
 }
+// The spool is left out, because it does not grow with the journal.
+const sizeOf = (name: string) => statSync(join(journalPath(single.data), name)).size;
+const bytes = readdirSync(journalPath(single.data))
+  .filter((name) => /^[0-9]/.test(name))
+  .reduce((sum, name) => sum + sizeOf(name), 0);
+const { head } = await JournalFiles.open(journalPath(single.data));
+console.log(`a single server: ${(bytes / head.size).toFixed(0)} bytes of journal for each call`);

@@ -232,7 +232,7 @@ groups:
         annotations:
           summary: Events were forged in the database, or removed from it, within the last seven days.
           description: Find out who can write to the database. `lockholm audit tail --event JournalTampered` shows when it
-            happened, and the table `lockholm.log_refused` has what was forged.
+            happened, and the file `journal/refused` or the table `lockholm.log_refused` has what was forged.
       - alert: LockholmRowsRefused
         expr: lockholm_problem{kind="RowsRefused"} == 1
         for: 0m

@@ -1,6 +1,8 @@
 /** Reads the files of a data folder. */
+
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { readJournal } from '../../src/cli/audit/journal.ts';
 
 /** Files that hold one of these byte strings, as it is, in hexadecimal or in base64. */
 export function filesThatHold(folder: string, secrets: readonly Uint8Array[]): readonly string[] {
@@ -14,7 +16,10 @@ export function filesThatHold(folder: string, secrets: readonly Uint8Array[]): r
     });
 }
 
-/** The journal's files are compressed, so its events must be searched with this. */
+/** Returns the bytes of all events. The journal's files are compressed, so a search of them would find nothing. */
+export const eventBytes = async (data: string): Promise<Buffer> =>
+  Buffer.concat((await Array.fromAsync(readJournal(data))).flatMap(({ envelope, body }) => [envelope, body]));
+
 export const holdsAny = (bytes: Buffer, secrets: readonly Uint8Array[]): boolean =>
   secrets.flatMap((secret) => formsOf(Buffer.from(secret))).some((form) => bytes.includes(form));
 

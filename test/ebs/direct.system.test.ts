@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { promisify } from 'node:util';
 import { filesIn } from '../backup/site.ts';
+import { eventBytes } from '../chaos/files.ts';
 import { clientEnvironment, root } from '../clients/environment.ts';
 import { blockOf, ebsClient, putInput } from '../support/ebs.ts';
 import { needsOneServer } from '../support/one-server.ts';
@@ -78,7 +79,8 @@ test('wrong blocks, counts and checksums are refused, and an upload survives a k
   ])
     assert.equal((await ebs.send('PutSnapshotBlock', { ...put, ...wrong })).status, 400);
   await ebs.json('PutSnapshotBlock', put);
-  for (const [name, text] of await filesIn(site.server().data))
+  const events = (await eventBytes(site.server().data)).toString('latin1');
+  for (const [name, text] of (await filesIn(site.server().data)).set('events', events))
     assert.ok(!text.includes('confidential') && !text.includes(put.Checksum), name);
   await assert.rejects(ebs.read(SnapshotId), /not completed/);
   await site.server().kill();

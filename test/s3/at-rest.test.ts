@@ -1,9 +1,11 @@
 /** Tests the files on the disk: they contain no plaintext, and every alteration is detected. */
+
 import assert from 'node:assert/strict';
 import { createHash, hash } from 'node:crypto';
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
+import { eventBytes } from '../chaos/files.ts';
 import { lockholm } from '../support/command-line.ts';
 import { needsOneServer } from '../support/one-server.ts';
 import { folderOnly, startServer, type TestServer } from '../support/server.ts';
@@ -98,6 +100,7 @@ describe('a stored object', () => {
         const content = readFileSync(join(name.parentPath, name.name));
         for (const form of forms) assert.ok(!content.includes(form), `${name.name} holds ${form}`);
       }
+      for (const form of forms) assert.ok(!(await eventBytes(server.data)).includes(form), form);
       assert.equal((await s3('GET', '/bucket/marked')).headers['x-amz-meta-note'], marker);
     },
   );

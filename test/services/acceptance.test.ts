@@ -9,7 +9,6 @@ import { DatabaseSync } from 'node:sqlite';
 import { after, before, test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
-import { readJournal } from '../../src/cli/audit/journal.ts';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { domainKeyOf } from '../../src/engine/protocol/token-header.ts';
 import { indexesOf } from '../../src/log/rebuild-indexes.ts';
@@ -21,6 +20,7 @@ import { tokenOf, tokenTables } from '../../src/seal/domain-keys/token-rows.ts';
 import type { DomainDescription } from '../../src/seal/operations/describe-domain.ts';
 import { services } from '../../src/services/index.ts';
 import { ALLOW_ALL, IAM, type Sample, SECRET } from '../auth/sample-requests.ts';
+import { eventBytes } from '../chaos/files.ts';
 import type { S3Options } from '../s3/s3-raw.ts';
 import {
   type AnyCall,
@@ -257,10 +257,7 @@ test(
       for (const { input, send } of requestsOf(name))
         if ([SECRET, btoa(SECRET)].some((secret) => JSON.stringify(input).includes(secret))) await send({});
     const bytes = Buffer.from(SECRET);
-    const entries = await Array.fromAsync(readJournal(server.data));
-    const journal = Buffer.concat(entries.flatMap(({ envelope, body }) => [envelope, body])).toString(
-      'latin1',
-    );
+    const journal = (await eventBytes(server.data)).toString('latin1');
     for (const service of services) assert.ok(journal.includes(principalOf(service)), service.name);
     const rows = JSON.stringify(
       await Array.fromAsync(

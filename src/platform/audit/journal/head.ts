@@ -1,6 +1,7 @@
 /** Reads and replaces the head, which is the only way in which the numbered journal changes. */
 
 import { hash, randomUUID } from 'node:crypto';
+import { setImmediate as turn } from 'node:timers/promises';
 import { DAY_MS } from '../../../core/clock.ts';
 import { assertDefined } from '../../../core/ids.ts';
 import { MIB } from '../../../core/lru-cache.ts';
@@ -74,7 +75,7 @@ export async function extendLog(
   { head: before, mac: oldMac }: StoredHead,
   { events = [], now, changes, taken = [], refused = [], isNewSegment }: Extension,
 ): Promise<StoredHead | undefined> {
-  const blocks = buildBlocks(before, events, now);
+  const blocks = await buildBlocks(before, events, now);
   const isDue = isNewSegment ?? (store.isSegmentFull || Math.abs(now - before.segmentTime) >= DAY_MS);
   const head: Head = { ...before, ...changes, ...endOf(before, blocks, events, now, isDue) };
   const content = Buffer.from(JSON.stringify(head));
@@ -107,12 +108,14 @@ function endOf(
 
 type Block = Omit<NewBlock, 'mac'>;
 
-function buildBlocks(head: Head, events: readonly LogRecord[], now: number): readonly Block[] {
+async function buildBlocks(head: Head, events: readonly LogRecord[], now: number): Promise<readonly Block[]> {
   const blocks: Block[] = [];
   let [start, bytes, previous] = [0, 0, head.last];
   for (const [at, event] of events.entries()) {
     bytes += recordSize(event);
     if (bytes < BLOCK_BYTES && at < events.length - 1) continue;
+    // Compressing a block takes a few milliseconds, so calls get a turn between two of them.
+    if (start > 0) await turn();
     const block = buildBlock(head.size + start, events.slice(start, at + 1), previous, now);
     blocks.push(block);
     [start, bytes, previous] = [at + 1, 0, hash('sha256', block.header)];

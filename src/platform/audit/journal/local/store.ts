@@ -8,7 +8,6 @@
  *
  * The head is not in SQLite, because a database that is put back must not take the journal back with it.
  */
-import { existsSync } from 'node:fs';
 import { appendFile, mkdir, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { assertDefined } from '../../../../core/ids.ts';
@@ -16,7 +15,7 @@ import { MIB } from '../../../../core/lru-cache.ts';
 import { TaskQueue } from '../../../../core/task-queue.ts';
 import type { LogBatch } from '../../../database/contract.ts';
 import type { SqliteStore } from '../../../database/sqlite/store.ts';
-import { replaceFileDurably } from '../../../files/durable-file.ts';
+import { replaceFileDurably, syncFolder } from '../../../files/durable-file.ts';
 import { ignoreMissing } from '../../../files/missing-files.ts';
 import type { Head } from '../format.ts';
 import {
@@ -45,8 +44,6 @@ export interface HeadFile extends HeadRow {
 }
 
 const headPath = (folder: string): string => join(folder, 'head');
-
-export const hasHeadFile = (folder: string): boolean => existsSync(headPath(folder));
 
 /** Returns the unverified head, or undefined if there is none. Rejects with JournalError if it is damaged. */
 export async function readHeadFile(folder: string, files: Pick<BlockSource, 'damaged'>) {
@@ -113,6 +110,8 @@ class LocalStore implements JournalStore {
     const names = await readdir(this.#folder);
     await this.#checkSegments(segmentsIn(names));
     for (const name of names) if (name.endsWith('.new')) await rm(join(this.#folder, name));
+    // A killed server may have left a head that is not durable yet, and the spool is about to drop what it includes.
+    await syncFolder(this.#folder);
     const spooled = this.#head?.spooled ?? 0n;
     const committed = await this.#database.batchIds();
     this.#opened = await Spool.open(this.#folder, spooled);
