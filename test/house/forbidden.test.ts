@@ -33,7 +33,7 @@ const rules: readonly Rule[] = [
     catches: ['createCipheriv(a)', 'createDecipheriv(a)', 'generateKeySync(x)', 'crypto.subtle'],
   },
   {
-    name: 'secret keys are wrapped in engine/, hsm/ and the volume host, for backups in a bucket, and for a day of signatures in platform/auth/sigv4/',
+    name: 'secret keys are wrapped in engine/, hsm/ and the volume host, for backups in a bucket, for a writer of the journal, and for a day of signatures in platform/auth/sigv4/',
     pattern: /\bcreateSecretKey\b/,
     allowed: [
       'engine/',
@@ -41,6 +41,7 @@ const rules: readonly Rule[] = [
       'platform/auth/sigv4/',
       'volume-host/store/cipher.ts',
       'backup/repository/cipher.ts',
+      'platform/database/engine-authenticator.ts',
     ],
     catches: ['createSecretKey(bytes)'],
   },
@@ -59,7 +60,7 @@ const rules: readonly Rule[] = [
       'core/',
       'platform/audit/',
       'hsm-host/preshared-key.ts',
-      'log/shared-journal.ts',
+      'log/journal-token.ts',
     ],
     catches: ['randomBytes(32)', 'randomFillSync(b)'],
   },

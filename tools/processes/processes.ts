@@ -41,7 +41,8 @@ export const processes: readonly Process[] = [
     ],
     secrets:
       'Everything in requests and responses: plaintext, data keys, SSE-C keys, new access keys and session secrets. The keys of objects, buckets and ' +
-      'volumes in use, and the signing keys of the day. The credentials of key stores, the database and buckets. TLS keys, the backup key, and the ' +
+      'volumes in use, the signing keys of the day, and the keys of writers of the journal. ' +
+      'The credentials of key stores, the database and buckets. TLS keys, the backup key, and the ' +
       'pre-shared keys of hosts and attachments. It has no stored key material, but can have an engine use any of it.',
     opens: ['S3 objects', 'volumes'],
   },

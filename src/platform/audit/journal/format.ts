@@ -90,7 +90,7 @@ export function checkEventSize({ envelope, body }: LogRecord): void {
     throw new RangeError('a body has 17 to 262144 bytes');
 }
 
-export interface Batch {
+export interface DecodedBatch {
   readonly header: BatchHeader;
   readonly events: readonly LogRecord[];
   /** Its size before compression. */
@@ -108,7 +108,7 @@ export function encodeBatch(header: BatchHeader, events: readonly LogRecord[], c
 }
 
 /** The MAC MUST have been verified. */
-export function decodeBatch(data: Uint8Array): Batch {
+export function decodeBatch(data: Uint8Array): DecodedBatch {
   const bytes =
     data[0] === COMPRESSED
       ? zstdDecompressSync(data, { maxOutputLength: BATCH_MAX })

@@ -1,6 +1,6 @@
 /** Gives indexes to the batches that wait in the store: docs/formats/journal-blocks.md, "Numbering". */
 import { verifyBatches } from './batch-mac.ts';
-import { type Batch, decodeBatch, type Head, type LogRecord } from './format.ts';
+import { type DecodedBatch, decodeBatch, type Head, type LogRecord } from './format.ts';
 import { extendLog, type LogParts, type StoredHead } from './head.ts';
 import { BATCH_PAGE_BYTES, type BatchRange, type BatchSource } from './store.ts';
 import { WriterStates } from './writers.ts';
@@ -9,7 +9,7 @@ import { WriterStates } from './writers.ts';
  * The batches that this process has encoded, by their bytes. If a store returns the very same object, the batch has
  * never left the memory, and need not be verified or decoded.
  */
-export type OwnBatches = WeakMap<Uint8Array, Batch>;
+export type OwnBatches = WeakMap<Uint8Array, DecodedBatch>;
 
 export interface Tampering {
   readonly forged: number;
