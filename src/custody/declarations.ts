@@ -5,7 +5,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { DeclarationsEntry } from '../platform/audit/declaration-entries.ts';
+import type { DeclarationsEntry } from '../platform/audit/views/declarations.ts';
 import type { Rows, RowsChange } from '../platform/database/rows-contract.ts';
 import { scanAll } from '../platform/database/scan-all.ts';
 import { defineTable, joinChanges } from '../platform/database/table.ts';

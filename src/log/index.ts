@@ -1,9 +1,9 @@
 /** The log: the Merkle tree over the journal, its checkpoints, and the comparison of rows with the journal. */
 
-import { snapshotTable } from '../platform/audit/fresh-rows/snapshot.ts';
+import { earlierTables } from '../convert/earlier-snapshots.ts';
+import { derivedTable } from '../platform/audit/follower/snapshots.ts';
 import { bundleTable, tileTable, treeTable } from '../platform/audit/tree-rows.ts';
 import type { Tables } from '../platform/database/table.ts';
-import { untypedTable } from '../platform/database/table.ts';
 import type { Subsystem } from '../platform/service/subsystem.ts';
 import { refusedRowOperations } from './operations/refused-rows.ts';
 import { treeOperations } from './operations/tree.ts';
@@ -22,14 +22,7 @@ declare module '../platform/service/operator/api.ts' {
 }
 
 export const logSubsystem: Subsystem<WatchedLog & { readonly tables: Tables }> = {
-  // The first two are written without `Rows`.
-  tables: [
-    { ...untypedTable('last-usage'), backup: 'async' },
-    snapshotTable,
-    treeTable,
-    tileTable,
-    bundleTable,
-  ],
+  tables: [...earlierTables, derivedTable, treeTable, tileTable, bundleTable],
   problems: logProblems,
   jobs: ({ rows, tables }) => ({ [INDEX_JOB]: indexJob(rows, tables) }),
   operatorOperations,

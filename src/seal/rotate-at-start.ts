@@ -4,7 +4,7 @@ import { hostname } from 'node:os';
 import { ServiceError } from '../core/errors.ts';
 import { assertDefined } from '../core/ids.ts';
 import type { FreshRows } from '../platform/audit/fresh-rows/fresh-rows.ts';
-import type { Audit, DeclarationList } from '../platform/audit/open-audit.ts';
+import type { Audit } from '../platform/audit/open-audit.ts';
 import { StoreError } from '../platform/database/contract.ts';
 import { isAlive, listNodes } from '../platform/database/nodes.ts';
 import type { PostgresStore } from '../platform/database/postgres/store.ts';
@@ -32,7 +32,8 @@ interface RotatingStart
   readonly sealFence: { generation?: number };
   readonly audit: Pick<Audit, 'finish' | 'journal'>;
   readonly freshRows: FreshRows;
-  readonly declarations: DeclarationList;
+  /** Ends the leader's work for the journal. */
+  stopLeading(): Promise<void>;
   /** Set if the restore of the data folder is not complete yet. */
   readonly restore: object | undefined;
   /** Deletes the rows that only the ending seal can decrypt, and that the next start writes again. */
@@ -122,7 +123,7 @@ export async function rotateSeal(
     await recordRotation(rows, authenticator, sealGeneration, await hsmFamilies(rows));
     await front.dropSealedRows(rows);
   }
-  await front.declarations.close();
+  await front.stopLeading();
   const finishAudit = async (): Promise<void> => {
     if (postgres !== undefined) {
       sealFence.generation = Generation;

@@ -6,7 +6,6 @@
 import { assertDefined } from '../core/ids.ts';
 import type { Log } from '../core/log.ts';
 import type { BlockJournal } from '../platform/audit/journal/journal.ts';
-import { viewRowFacts } from '../platform/audit/views/view-rows.ts';
 import type { Row, Store } from '../platform/database/contract.ts';
 import type { RowAuthenticator, Rows } from '../platform/database/rows-contract.ts';
 import { scanAll, scanPages } from '../platform/database/scan-all.ts';
@@ -59,8 +58,7 @@ async function replacePage(
   page: readonly Row[],
   { store, authenticator, log }: SealRotationParts,
 ): Promise<void> {
-  const facts = page.map(viewRowFacts);
-  const [valid, macs] = await Promise.all([authenticator.verify(facts), authenticator.authenticate(facts)]);
+  const [valid, macs] = await Promise.all([authenticator.verify(page), authenticator.authenticate(page)]);
   const newMacs = page.flatMap(({ table, id, mac: replaces }, i) => {
     if (valid[i]) return [{ table, id, replaces, mac: assertDefined(macs[i], 'MAC') }];
     log.warn('a row is not authentic, and stays refused', { table, id });

@@ -68,7 +68,7 @@ async function requireNoAlarm(server: TestServer): Promise<void> {
   await callOperator(server.data, 'CreateCheckpoint', {});
   const { Count, Incomplete, Held } = await callOperator(server.data, 'CheckRows', {});
   assert.deepEqual([Count, Incomplete, Held], [0, false, false]);
-  assert.doesNotMatch(server.logged(), /last-usage|trusts the rows/);
+  assert.doesNotMatch(server.logged(), /derived (?:page|row)|trusts the rows/);
 }
 
 test("retention, after which a tenant's check fails only if it had not seen the entries", async (t) => {

@@ -69,7 +69,7 @@ const run = (server: TestServer, ...args: string[]) => lockholm([...args, '--dat
 const isRefused = (error: { $metadata?: { httpStatusCode?: number } }) =>
   (error.$metadata?.httpStatusCode ?? 0) >= 500;
 
-test('a removed last use is a problem of a single server until its restart', async (t) => {
+test('a single server rebuilds a removed last use when it starts', async (t) => {
   const options = { data: join(folder, 'last-use'), refusesRows: true };
   let server = await startServer(options);
   t.after(() => server.stop());
@@ -78,20 +78,14 @@ test('a removed last use is a problem of a single server until its restart', asy
   const KeyId = (await client().send(new kms.CreateKeyCommand())).KeyMetadata?.KeyId;
   await client().send(new kms.EncryptCommand({ KeyId, Plaintext: Buffer.from('x') }));
   const lastUse = () => client().send(new kms.GetKeyLastUsageCommand({ KeyId }));
-  const restart = async () => {
-    await server.stop();
-    server = await startServer(options);
-  };
-  await restart();
+  await server.stop();
   {
     using database = new DatabaseSync(storePath(server.data), { timeout: 10_000 });
-    database.exec("DELETE FROM row WHERE tbl = 'last-usage' AND id LIKE 'usage/%'");
+    database.exec("DELETE FROM row WHERE tbl = 'derived' AND id LIKE 'views/page/%'");
   }
-  await assert.rejects(lastUse(), isRefused);
-  assert.match((await run(server, 'status')).stdout, /RowsRefused.*last uses or counts/);
-  await restart();
+  server = await startServer(options);
   assert.equal((await lastUse()).KeyLastUsage?.Operation, 'Encrypt');
-  assert.doesNotMatch((await run(server, 'status')).stdout, /RowsRefused/);
+  assert.match(server.logged(), /derived page \S+ is missing or not authentic, and will be rebuilt/);
 });
 
 for (const open of [onSqlite, onPostgres])
@@ -168,7 +162,7 @@ for (const open of [onSqlite, onPostgres])
 
     test('deleting the snapshot does not make a start trust the rows', async () => {
       await server.stop();
-      await target.edit("DELETE FROM ROWS WHERE tbl = 'row-states'");
+      await target.edit("DELETE FROM ROWS WHERE tbl = 'derived' AND id LIKE 'states/%'");
       server = await target.start();
       await assert.rejects(encrypt(untouched, revoked), isRefused);
       await encrypt(untouched);
@@ -300,7 +294,7 @@ test('no tenant has the entries of rows, and a start without their snapshot does
   assert.deepEqual([...new Set(accounts)], [OPERATOR_ACCOUNT]);
   {
     using database = new DatabaseSync(storePath(data));
-    database.exec("DELETE FROM row WHERE tbl IN ('row-states', 'access-key')");
+    database.exec("DELETE FROM row WHERE tbl IN ('derived', 'access-key')");
   }
   const second = await startServer({ data, refusesRows: true });
   t.after(() => second.stop());

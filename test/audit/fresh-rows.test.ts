@@ -78,7 +78,7 @@ test('states and pages match the vectors', async (t) => {
     log.states.set(keyOf(row), row.state);
   }
   await log.save();
-  assert(await store.get('row-states', vectors.page));
+  assert(await store.get('derived', vectors.page));
 });
 
 test('the map of states agrees with a plain map while its pages split and empty', () => {
@@ -108,7 +108,7 @@ test('concurrent commits, reads, scans and snapshots raise no alarm, nor does th
   };
   await Promise.all([...work.map((step) => repeat(step)), repeat(fresh.log.save, 8)]);
   assert.equal(fresh.refused.size, 0);
-  for (const prepare of [async () => undefined, () => remove('row-states', 'root')]) {
+  for (const prepare of [async () => undefined, () => remove('derived', 'states/root')]) {
     await prepare();
     const next = (await start()).fresh;
     assert.deepEqual([await next.compare(), next.log.isIncomplete], [[], false]);
@@ -220,7 +220,7 @@ test('the snapshot replaces expired entries, and its loss is then noticed and no
   assert(journal.first > 0);
   const next = (await start()).fresh;
   assert.deepEqual([next.log.isIncomplete, await next.compare()], [false, []]);
-  await remove('row-states', 'root');
+  await remove('derived', 'states/root');
   await (await start()).fresh.log.save();
   assert((await start()).fresh.log.isIncomplete);
 });

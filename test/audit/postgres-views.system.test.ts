@@ -1,14 +1,13 @@
 import assert from 'node:assert/strict';
 import { after, it, type TestContext } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import { isDeepStrictEqual } from 'node:util';
 import { DAY_MS } from '../../src/core/clock.ts';
 import type { EventFacts } from '../../src/platform/audit/contract.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
+import { Snapshots } from '../../src/platform/audit/follower/snapshots.ts';
 import { lockholmEvent } from '../../src/platform/audit/lockholm-event.ts';
 import { openAudit } from '../../src/platform/audit/open-audit.ts';
 import { ISSUED, UNKNOWN_HOLDER } from '../../src/platform/audit/views/deliveries.ts';
-import { ViewRows } from '../../src/platform/audit/views/view-rows.ts';
 import { Leadership } from '../../src/platform/database/leader.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import { startPostgres } from '../support/postgres.ts';
@@ -43,8 +42,7 @@ async function cluster(t: TestContext) {
     live.add(name);
     await Promise.all([audit.sessions.opened(session, 'fast'), audit.begin(authenticator)]);
     closing.defer(() => audit.finish().then(() => journal.close()));
-    const declarations = await audit.openDeclarations(await openRows(store, authenticator));
-    closing.defer(() => declarations.close());
+    closing.defer(audit.lead(await openRows(store, authenticator)));
     let counter = 0;
     const use = async (changes: Partial<EventFacts> = {}) => {
       const uses = [{ keyArn: keyArn(), materialId: material(), session, counter: ++counter }];
@@ -54,20 +52,20 @@ async function cluster(t: TestContext) {
     };
     const lead = () =>
       leader.begin({ get: async () => undefined }, { table: 'setting', id: 'term', version: 0 });
-    return { audit, journal, declarations, session, use, lead, leader };
+    return { audit, journal, session, use, lead, leader };
   }
   const [a, b] = [await node('a'), await node('b')];
-  const rows = new ViewRows({ store, authenticator });
+  const snapshots = new Snapshots({ store, authenticator, name: 'views' });
   const stored = () =>
     until(async () => {
       await a.journal.catchUp();
-      return (await rows.get(`position/${a.journal.name}`))?.value?.index === a.journal.size;
+      return (await snapshots.load()).index === a.journal.size;
     });
   const counters = async () => {
     await a.journal.catchUp();
     return checkCounters(a.journal.read(0));
   };
-  return { a, b, live, retention, database, clock, rows, stored, counters };
+  return { a, b, live, retention, database, clock, stored, counters };
 }
 
 it('every node counts each use at once and exactly once, with no leader and with changing ones', async (t) => {
@@ -79,29 +77,11 @@ it('every node counts each use at once and exactly once, with no leader and with
     if (round === 10 || round === 20) await stored();
     const [writer, reader] = round % 2 ? [a, b] : [b, a];
     const { id, time } = await writer.use();
-    assert.equal((await reader.audit.lastUsage.get(keyArn()))?.eventId, id);
+    assert.equal((await reader.audit.lastUsage(keyArn())).last?.eventId, id);
     assert.equal((await reader.audit.keyOutputs(keyArn())).plaintexts.get(caller.arn), round);
     assert.equal((await reader.audit.accessKeyUse(caller.accessKeyId ?? ''))?.time, time);
     assert((await reader.audit.deliveries(keyArn())).some(({ lastRead }) => lastRead === time));
   }
-});
-
-it('no use counts twice if a leader stopped between its rows and their position', async (t) => {
-  const { a, b, rows, stored } = await cluster(t);
-  a.lead();
-  await stored();
-  const id = `position/${a.journal.name}`;
-  const before = await rows.get(id);
-  await a.use();
-  await stored();
-  await a.leader.end();
-  await rows.write([[id, before?.value]]);
-  await b.use();
-  const count = async () => (await b.audit.keyOutputs(keyArn())).plaintexts.get(caller.arn);
-  assert.equal(await count(), 2);
-  b.lead();
-  await stored();
-  assert.equal(await count(), 2);
 });
 
 it('the leader closes the sessions of a node that is gone, again after a thaw, and a node closes its own', async (t) => {
@@ -133,34 +113,10 @@ it('a removed batch is a gap for the custody report, and a forged row is rebuilt
   );
   a.lead();
   await stored();
-  await database.query("UPDATE lockholm.stored_row SET content = '{}' WHERE id LIKE 'usage/%'");
-  await assert.rejects(b.audit.lastUsage.get(keyArn()), { name: 'RowError' });
-  await until(async () => (await b.audit.lastUsage.get(keyArn()).catch(() => undefined))?.eventId === id);
+  await database.query("UPDATE lockholm.stored_row SET content = '[]' WHERE id LIKE 'views/page/%'");
+  await assert.rejects(b.audit.lastUsage(keyArn()), { name: 'RowError' });
+  await until(async () => (await b.audit.lastUsage(keyArn()).catch(() => undefined))?.last?.eventId === id);
 });
-
-for (const prefix of ['receipt/', 'usage/', 'access-key/', 'handed/'])
-  it(`the leader rebuilds a removed row ${prefix} that another node has missed`, async (t) => {
-    const { a, b, database, stored } = await cluster(t);
-    const { audit } = b;
-    const read = async () => [
-      await audit.deliveries(keyArn()),
-      await audit.lastUsage.get(keyArn()),
-      await audit.accessKeyUse(caller.accessKeyId ?? ''),
-      await audit.keyOutputs(keyArn()),
-    ];
-    const tryRead = () => read().catch((error: Error) => error.name);
-    a.lead();
-    await b.use();
-    await stored();
-    const genuine = await read();
-    await database.query(`DELETE FROM lockholm.stored_row WHERE id LIKE '${prefix}%'`);
-    // The first read of the damage starts the rebuild, during which the other rows can be refused too.
-    if (prefix === 'receipt/')
-      assert.match(JSON.stringify(await audit.deliveries(keyArn())), /"holder":"unknown"/);
-    else assert.equal(await tryRead(), 'RowError');
-    const latest = (found: unknown) => (Array.isArray(found) ? [found[0].at(-1), ...found.slice(1)] : found);
-    await until(async () => isDeepStrictEqual(latest(await tryRead()), latest(genuine)));
-  });
 
 it("a node finds another's refusals, but not those that reveal a foreign key", async (t) => {
   const { a, b } = await cluster(t);
@@ -176,30 +132,18 @@ it("a node finds another's refusals, but not those that reveal a foreign key", a
   assert.equal(await b.audit.refusals.find(ACCOUNT, foreign.requestId), undefined);
 });
 
-it('a node ignores the position of another history, which would skip uses', async (t) => {
-  const { a, b, rows, stored } = await cluster(t);
-  a.lead();
-  await stored();
-  await a.declarations.close();
-  const { time } = await b.use();
-  await b.journal.catchUp();
-  const id = `position/${b.journal.name}`;
-  await rows.write([[id, { ...(await rows.get(id))?.value, index: b.journal.size }]]);
-  assert.equal((await b.audit.lastUsage.get(keyArn()))?.time, time);
-});
-
 it('retention waits while it is paused, and views and declarations outlive it', async (t) => {
   const { a, b, retention, clock, stored } = await cluster(t);
   const declared = lockholmEvent('DeclarationsChanged', home, clock.now(), {});
   await a.journal.append(a.audit.encodeEvent(declared));
-  assert.deepEqual(await b.declarations.all(), [{ id: declared.id, time: declared.time }]);
+  assert.deepEqual(await b.audit.declarations(), [{ id: declared.id, time: declared.time }]);
   a.journal.keepFrom(Number.POSITIVE_INFINITY);
   a.lead();
   for (let day = 0; day < 3; day += 1, clock.time += 2 * DAY_MS) await b.use().then(stored);
   assert.equal(a.journal.first, 0);
   retention.days = 1;
   await until(async () => a.journal.first > 0);
-  assert.deepEqual(await b.declarations.all(), [{ id: declared.id, time: declared.time }]);
+  assert.deepEqual(await b.audit.declarations(), [{ id: declared.id, time: declared.time }]);
   assert.equal((await b.audit.keyOutputs(keyArn())).plaintexts.get(caller.arn), 3);
   assert.deepEqual(await b.audit.deliveries(ISSUED), []);
 });

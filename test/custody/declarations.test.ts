@@ -161,7 +161,7 @@ test('a restart with different facts keeps the parties declared earlier', async 
       await server.stop();
       const db = new DatabaseSync(join(data, 'lockholm.db'));
       db.exec("DELETE FROM row WHERE id = (SELECT min(id) FROM row WHERE tbl = 'declaration')");
-      const list = "DELETE FROM row WHERE tbl = 'setting' AND id LIKE 'declaration-entries/%'";
+      const list = "DELETE FROM row WHERE tbl = 'derived' AND id = 'views/root'";
       assert.equal(db.prepare(list).run().changes, 1);
       db.close();
       server = await serve('bob', true);

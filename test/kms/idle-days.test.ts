@@ -5,7 +5,7 @@ import { conditionValues } from '../../src/services/kms/rules/condition-values.t
 import { ACCOUNT } from '../support/kms.ts';
 
 test('a key is not idle for longer than its uses have been tracked', async () => {
-  const lastUsage = { trackingStart: 95 * DAY_MS, get: async () => ({ time: DAY_MS }) };
+  const lastUsage = async () => ({ trackingStart: 95 * DAY_MS, last: { time: DAY_MS } });
   const key = { account: ACCOUNT, region: 'us-east-1', id: 'any', created: 0 };
   const call = { account: ACCOUNT, operation: 'ScheduleKeyDeletion', time: 100 * DAY_MS };
   const lookUp = conditionValues({}, {}, { key } as never, call, { lastUsage } as never);

@@ -14,7 +14,6 @@ import { chainsTable, TREE_ROW, tileId, tileTable, treeTable } from '../../src/p
 import { Leadership } from '../../src/platform/database/leader.ts';
 import { settingTable } from '../../src/platform/database/table.ts';
 import { TILES_FOLDER, treeHeadsPath } from '../../src/platform/files/data-files.ts';
-import { recordedSince } from '../../src/seal/domain-keys/recorded-state.ts';
 import { ACCOUNT, eventually, journalled, startNode } from '../operator/node.ts';
 import { testRules } from '../support/custodians.ts';
 import { engines, folder, setUp } from './tree-site.ts';
@@ -296,12 +295,4 @@ test('a new log gets a new tree if the old one was abandoned, or contradicts the
     await site.tree().publish(0);
     assert.equal((await journalled(site.node, 'LogStarted')).at(-1)?.isContinued, false);
   }
-});
-
-test('a domain state whose entry lost its body is not skipped', async (t) => {
-  const { journal } = (await setUp(t)).node;
-  async function* read() {
-    for await (const entry of journal.read(0)) yield { ...entry, body: Buffer.alloc(0) };
-  }
-  await assert.rejects(recordedSince({ read }), /its body was erased/);
 });

@@ -1,77 +1,52 @@
 import assert from 'node:assert/strict';
-import { randomUUID } from 'node:crypto';
-import { after, before, test } from 'node:test';
-import { RowError } from '../../src/platform/database/rows-contract.ts';
-import { encodeServerEvent } from '../../src/platform/service/server-event.ts';
-import { RecordedStates, recordedSince } from '../../src/seal/domain-keys/recorded-state.ts';
-import { type LoneNode, startLoneNode, type TestNode } from '../operator/node.ts';
-import { overwriteRow } from '../support/rows.ts';
+import { type TestContext, test } from 'node:test';
+import { RecordedStates, STATE_EVENT } from '../../src/seal/domain-keys/recorded-state.ts';
+import { setUp } from '../audit/derived.ts';
 
-let here: LoneNode;
-let node: TestNode;
-before(async () => {
-  here = await startLoneNode();
-  node = here.node;
-});
-after(() => here.stop());
-
-/** Notes from where the journal is read. */
-function watched() {
-  const from: number[] = [];
-  const journal = {
-    get size() {
-      return node.journal.size;
-    },
-    get lastSegment() {
-      return node.journal.lastSegment;
-    },
-    isShared: false,
-    catchUp: async () => undefined,
-    keepFrom: () => undefined,
-    read(index: number) {
-      from.push(index);
-      return node.journal.read(index);
-    },
-  };
-  return { from, journal };
+async function withStates(t: TestContext, ...epochs: readonly number[]) {
+  const site = await setUp(t);
+  const record = (epoch: number, name = STATE_EVENT) =>
+    site.append({
+      type: 'LockholmEvent',
+      name,
+      additionalEventData: { epoch, sha256: `"name":"${STATE_EVENT}"` },
+    });
+  for (const epoch of epochs) record(epoch);
+  return { ...site, record, epoch: async () => (await new RecordedStates(site.parts).read()).epoch };
 }
-const states = (name: string, journal = watched().journal) =>
-  new RecordedStates(node.rows, Object.assign(journal, { name }));
 
-test('the last state is found by reading the journal from the saved mark', async () => {
-  const { epoch } = await node.domain.rotate();
-  const first = states('a');
-  assert.equal((await first.read()).epoch, epoch);
-  await first.save();
-  const mark = node.journal.size;
-  await node.domain.rotate();
-  const { from, journal } = watched();
-  assert.equal((await states('a', journal).read()).epoch, epoch + 1);
-  assert.deepEqual(from, [mark]);
+test('the highest epoch counts, but not in an event that only quotes the name of a state change', async (t) => {
+  const { record, epoch } = await withStates(t, 1, 3, 2);
+  record(99, 'Other');
+  assert.equal(await epoch(), 3);
 });
 
-test('an event that only quotes the name of a state change is ignored', async () => {
-  const before = await recordedSince(node.journal);
-  const forged = encodeServerEvent(node.parts, 'Other', { epoch: 99, reason: '"name":"DomainStateChanged"' });
-  await node.journal.append(forged);
-  assert.deepEqual(await recordedSince(node.journal), before);
+test('retention waits for a snapshot and for a repeated entry, and the snapshot hides no later state', async (t) => {
+  const { parts, journal, record, epoch } = await withStates(t, 1);
+  const states = new RecordedStates(parts);
+  await states.keepUp(() => assert.fail());
+  journal.lastSegment = 1;
+  await states.keepUp(async () => void record(1));
+  await states.keepUp(() => assert.fail());
+  assert.deepEqual(
+    journal.keepFrom.mock.calls.map((call) => call.arguments),
+    [[0], [1], [1]],
+  );
+  journal.first = 1;
+  record(2);
+  assert.equal(await epoch(), 2);
 });
 
-test('a mark of another journal is not used', async () => {
-  const value = { index: node.journal.size + 1, epoch: 77, sha256: '' };
-  await overwriteRow(node.rows, 'setting', 'domain-recorded/b', value);
-  assert.deepEqual(await states('b').read(), await recordedSince(node.journal));
+test('a forged page is rebuilt before a start uses it', async (t) => {
+  const { parts, journal, stored, overwrite, damage, epoch } = await withStates(t, 1, 2);
+  journal.lastSegment = 1;
+  await new RecordedStates(parts).keepUp(() => assert.fail());
+  for (const page of await stored('domain/page/')) await overwrite(page, '[]');
+  assert.deepEqual([await epoch(), damage.length], [2, 1]);
 });
 
-test('a forged mark is refused', async () => {
-  const content = Buffer.from(JSON.stringify({ index: node.journal.size, epoch: 0, sha256: randomUUID() }));
-  const row = {
-    table: 'setting',
-    id: 'domain-recorded/c',
-    version: 1,
-    content,
-    mac: Buffer.alloc(33),
-  } as const;
-  await node.store.commit({ put: [row] });
-  await assert.rejects(states('c').read(), RowError);
+test('a state whose entry lost its body is not skipped', async (t) => {
+  const { entries, epoch } = await withStates(t, 1);
+  entries[0] = { ...(entries[0] ?? assert.fail()), body: Buffer.alloc(0) };
+  await assert.rejects(epoch(), /its body was erased/);
 });

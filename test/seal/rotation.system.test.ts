@@ -12,7 +12,6 @@ import { domainKeyOf } from '../../src/engine/protocol/token-header.ts';
 import { rowIsAuthentic } from '../../src/engine/rows.ts';
 import { loadSeal, openByFile } from '../../src/engine/seal/file.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
-import { viewRowFacts } from '../../src/platform/audit/views/view-rows.ts';
 import type { Row } from '../../src/platform/database/contract.ts';
 import { decodeState } from '../../src/seal/domain-keys/state-row.ts';
 import { startSite, until } from '../backup/site.ts';
@@ -48,7 +47,7 @@ function stateUnder(seal: string): DomainState | undefined {
   return openDomainState(openByFile(loadSeal(seal).seal).root, blob);
 }
 const rowsUnder = ({ rowKey }: DomainState) =>
-  allRows().filter((row) => rowIsAuthentic(rowKey, viewRowFacts(row), row.mac));
+  allRows().filter((row) => rowIsAuthentic(rowKey, row, row.mac));
 
 const ciphertexts: string[] = [];
 async function encryptUnder(KeyId: string): Promise<void> {
@@ -99,7 +98,7 @@ test('an old copy opens nothing that is created after a rotation, and forges no 
   const old = stateUnder(path('seal')) ?? assert.fail();
   const oldSeal = readFileSync(path('seal'));
   const credentials = credentialsIn(succeeded(await site.call('sts:GetSessionToken', {})));
-  assert.ok(rowsUnder(old).some(({ table }) => table === 'last-usage'));
+  assert.ok(rowsUnder(old).some(({ table }) => table === 'derived'));
   withDatabase((db) => db.exec(`INSERT INTO row VALUES ('setting', 'forged', 1, x'7b7d', zeroblob(33))`));
 
   assert.equal((await lockholm(['seal', 'rotate', '--data', data])).code, 2);
@@ -113,12 +112,10 @@ test('an old copy opens nothing that is created after a rotation, and forges no 
   const now = stateUnder(path('seal')) ?? assert.fail();
   assert.equal(now.formerRowKey, undefined);
   assert.deepEqual(rowsUnder(old), []);
-  const refused = allRows().filter((row) => !rowIsAuthentic(now.rowKey, viewRowFacts(row), row.mac));
-  // The pages of the rows' states are authenticated by their hashes, which their root lists.
-  // The row `anchor` only orders commits, and has no MAC.
-  const root = rowsUnder(now).find(({ table }) => table === 'row-states') ?? assert.fail();
-  const { pages } = JSON.parse(Buffer.from(root.content).toString());
-  assert.deepEqual(refused.map(({ id }) => id).sort(), ['anchor', 'forged', ...pages, 'state'].sort());
+  const refused = allRows().filter((row) => !rowIsAuthentic(now.rowKey, row, row.mac));
+  // The pages of snapshots are authenticated by their hashes.
+  const withMacs = refused.filter(({ table, id }) => table !== 'derived' || id.endsWith('/root'));
+  assert.deepEqual(withMacs.map(({ id }) => id).sort(), ['forged', 'state']);
   withDatabase((db) => db.exec(`DELETE FROM row WHERE id = 'forged'`));
 
   await nothingIsLost();

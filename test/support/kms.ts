@@ -104,6 +104,7 @@ export async function startKms({
   const engines = await startEngines();
   const { engine } = engines;
   const clock = { time: Date.parse('2026-01-15T12:00:00Z'), now: () => clock.time };
+  const trackingStart = clock.time;
   const journal = await openJournal(join(folder, 'journal'), { node: 'test', clock, isLazy: true });
   const encodeEvent = createEncoder('test');
   const logged: string[] = [];
@@ -119,7 +120,7 @@ export async function startKms({
       events,
       erase,
       warn: () => undefined,
-      lastUsage: { trackingStart: clock.time, get: async () => undefined },
+      lastUsage: async () => ({ trackingStart, last: undefined }),
       keyStores,
       keyQuota: () => keyQuota,
       takesChosenIds,

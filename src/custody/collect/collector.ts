@@ -1,7 +1,7 @@
 /** Collects all facts about a subject from the running system. */
 
 import type { AccountId } from '../../core/ids.ts';
-import type { DeclarationsEntry } from '../../platform/audit/declaration-entries.ts';
+import type { DeclarationsEntry } from '../../platform/audit/views/declarations.ts';
 import type { KeyOutputs } from '../../platform/audit/views/key-outputs.ts';
 import { type Account, listAccounts } from '../../platform/auth/accounts.ts';
 import { getRules, type RulesRecord } from '../../platform/service/custodians/rules.ts';

@@ -3,7 +3,7 @@
 import type { AccountId } from '../../core/ids.ts';
 import type { Law } from '../../core/laws.ts';
 import type { MaybePromise } from '../../core/maybe-promise.ts';
-import type { DeclarationsEntry } from '../../platform/audit/declaration-entries.ts';
+import type { DeclarationsEntry } from '../../platform/audit/views/declarations.ts';
 import type { Delivery } from '../../platform/audit/views/deliveries.ts';
 import type { KeyOutputs } from '../../platform/audit/views/key-outputs.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';

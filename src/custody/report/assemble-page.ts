@@ -1,7 +1,7 @@
 /** Adds to the subjects of a page what holds for the whole server. */
 
-import type { DeclarationsEntry } from '../../platform/audit/declaration-entries.ts';
 import { leafHash } from '../../platform/audit/entry.ts';
+import type { DeclarationsEntry } from '../../platform/audit/views/declarations.ts';
 import { toIsoTime } from '../basis.ts';
 import { backupExists } from '../collect/backups.ts';
 import type { Collector } from '../collect/collector.ts';

@@ -1,7 +1,7 @@
 /** Supplies the leaf hashes of the journal to the tree. */
 import { HASH_SIZE } from '../../core/tlog/merkle.ts';
 import { isDigested } from '../../platform/audit/account-digest.ts';
-import type { EncodedEvent, EventFacts, Journal } from '../../platform/audit/contract.ts';
+import type { EncodedEvent, EventFacts, Journal, JournalEntry } from '../../platform/audit/contract.ts';
 import { entryAccount, leafText } from '../../platform/audit/entry.ts';
 
 /** Consecutive entries. */
@@ -27,7 +27,14 @@ function digestAccount(event: EncodedEvent & { readonly facts?: EventFacts }): s
   return isDigested(event) ? entryAccount(event) : '';
 }
 
-/** Journal files hash each entry as they write it. Keeping those hashes costs far less than reading the entries back. */
+const endOf = ({ first, accounts }: LeafRun): number => first + accounts.length;
+
+function addLeaf(run: LeafRun, entry: JournalEntry): void {
+  run.hashes.write(leafText(entry.envelope), run.accounts.length * HASH_SIZE, 'latin1');
+  run.accounts.push(digestAccount(entry));
+}
+
+/** Hashing each entry while the follower has it in memory costs far less than reading the entries back. */
 export class Leaves {
   readonly #journal: Pick<Journal, 'read'>;
   readonly #recent: LeafRun[] = [];
@@ -36,31 +43,25 @@ export class Leaves {
     this.#journal = journal;
   }
 
-  /** Keeps the leaves of a durable write. Once called, it MUST be called for every write. */
-  readonly add = (first: number, events: readonly EncodedEvent[], hashes: Buffer): void => {
-    for (let at = 0; at < events.length; ) {
-      let run = this.#recent.at(-1);
-      if (run === undefined || run.accounts.length === RUN) {
-        run = newRun(first + at);
-        if (this.#recent.push(run) > RECENT_RUNS) this.#recent.shift();
-      }
-      const part = events.slice(at, at + RUN - run.accounts.length);
-      hashes.copy(
-        run.hashes,
-        run.accounts.length * HASH_SIZE,
-        at * HASH_SIZE,
-        (at + part.length) * HASH_SIZE,
-      );
-      for (const event of part) run.accounts.push(digestAccount(event));
-      at += part.length;
+  /** Keeps the leaf of an entry. After a skipped entry, the earlier leaves are dropped. */
+  readonly add = (entry: JournalEntry): void => {
+    let run = this.#recent.at(-1);
+    const next = run ? endOf(run) : entry.index;
+    if (entry.index < next) return;
+    if (entry.index > next) this.#recent.length = 0;
+    if (run === undefined || entry.index > next || run.accounts.length === RUN) {
+      run = newRun(entry.index);
+      if (this.#recent.push(run) > RECENT_RUNS) this.#recent.shift();
     }
+    addLeaf(run, entry);
   };
 
   /** Yields the entries before `to`. It ends early if the journal lacks one. */
   async *read(from: number, to: number): AsyncGenerator<LeafRun> {
     for (let next = from; next < to; ) {
-      const recent = this.#recent.findLast(({ first }) => first <= next);
-      const runs = recent ? [recent] : this.#readBack(next, Math.min(to, this.#recent[0]?.first ?? to));
+      const recent = this.#recent.find((run) => run.first <= next && next < endOf(run));
+      const oldest = this.#recent[0]?.first ?? 0;
+      const runs = recent ? [recent] : this.#readBack(next, next < oldest ? Math.min(to, oldest) : to);
       const before = next;
       for await (const run of runs) {
         const [start, end] = [next - run.first, Math.min(to - run.first, run.accounts.length)];
@@ -76,9 +77,9 @@ export class Leaves {
   async *#readBack(from: number, to: number): AsyncGenerator<LeafRun> {
     let run = newRun(from);
     for await (const entry of this.#journal.read(from)) {
-      if (entry.index !== run.first + run.accounts.length || entry.index >= to) break;
-      run.hashes.write(leafText(entry.envelope), run.accounts.length * HASH_SIZE, 'latin1');
-      if (run.accounts.push(digestAccount(entry)) < RUN) continue;
+      if (entry.index !== endOf(run) || entry.index >= to) break;
+      addLeaf(run, entry);
+      if (run.accounts.length < RUN) continue;
       yield run;
       run = newRun(entry.index + 1);
     }

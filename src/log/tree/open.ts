@@ -1,5 +1,6 @@
 /** Connects the tree over the journal with a node's store, engine and retention. */
 
+import type { Audit } from '../../platform/audit/open-audit.ts';
 import { treeTable } from '../../platform/audit/tree-rows.ts';
 import type { Store } from '../../platform/database/contract.ts';
 import type { PostgresStore } from '../../platform/database/postgres/store.ts';
@@ -18,6 +19,7 @@ interface TreeStart extends StartContext, Pick<TreeParts, 'engine'> {
   readonly store: Store;
   readonly postgres: PostgresStore | undefined;
   readonly authenticator: RowAuthenticator;
+  readonly audit: Pick<Audit, 'watchEntries'>;
   readonly events: EventParts & Pick<TreeParts, 'journal'>;
   readonly retention: { treeNeeds(): number };
 }
@@ -27,6 +29,7 @@ export async function openServerTree(front: TreeStart): Promise<ServerTree> {
   const { settings, live, log, closing, store, events, retention } = front;
   const { rows, engine, authenticator, postgres } = front;
   const leaves = new Leaves(events.journal);
+  closing.defer(front.audit.watchEntries(leaves.add));
   const treeRows = await openRows(store, authenticator, { cacheRows: 1 });
   const bundles = postgres ? bundlesInDatabase(postgres.database) : bundlesInFolder(settings.data);
   const tree = new ServerTree({

@@ -1,7 +1,6 @@
 import type { Engine } from '../../engine/protocol/messages.ts';
 import type { ServerJournal } from '../../platform/audit/contract.ts';
 import type { Witness } from '../../platform/audit/log-tree.ts';
-import type { CheckViews } from '../../platform/audit/views/sources.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { EventParts } from '../../platform/service/server-event.ts';
 import type { Leaves } from './leaves.ts';
@@ -18,8 +17,6 @@ export interface TreeParts extends EventParts {
   readonly data: string;
   /** Returns the witnesses of the settings. */
   readonly witnesses: () => readonly Witness[];
-  /** Compares the entries behind the views with the tree. Only a journal in files needs that. */
-  readonly checkViews?: CheckViews | undefined;
   readonly report: (error: Error) => void;
   /** Milliseconds between checkpoints; default 60,000. */
   readonly intervalMs?: number;

@@ -4,7 +4,7 @@ import { hostname } from 'node:os';
 import { processUser } from '../../core/process-user.ts';
 import { THIS } from '../../custody/collect/declared.ts';
 import { changedDeclaration, type Declared } from '../../custody/declarations.ts';
-import { DECLARATIONS_CHANGED } from '../../platform/audit/declaration-entries.ts';
+import { DECLARATIONS_CHANGED } from '../../platform/audit/views/declarations.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../platform/database/table.ts';
 import { commitWithEvent, type EventParts, encodeServerEvent } from '../../platform/service/server-event.ts';

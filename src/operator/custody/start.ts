@@ -14,7 +14,7 @@ import { newLogWarnings } from '../../log/identity.ts';
 import { rowWarnings } from '../../log/operations/refused-rows.ts';
 import type { ServerTree } from '../../log/tree/tree.ts';
 import type { FreshRows } from '../../platform/audit/fresh-rows/fresh-rows.ts';
-import type { Audit, DeclarationList } from '../../platform/audit/open-audit.ts';
+import type { Audit } from '../../platform/audit/open-audit.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { hasOverdueJob } from '../../platform/jobs/job-record.ts';
@@ -35,7 +35,6 @@ interface CustodyStart extends Pick<StartContext, 'settings' | 'clock'> {
   readonly domain: Domain;
   readonly audit: Audit;
   readonly freshRows: FreshRows;
-  readonly declarations: DeclarationList;
   readonly tree: ServerTree;
   readonly host: ServiceHost;
   readonly isNode: boolean;
@@ -85,7 +84,7 @@ async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<Serv
       return server.facts();
     },
     declarations: () => declarationsIn(rows),
-    declarationsEntries: () => front.declarations.all(),
+    declarationsEntries: audit.declarations,
     backups: () => knownBackups(rows, data),
     domainKeys: async () => (await domain.settled()).keys.map(({ id }) => id),
     sessionKeysSince: () => domain.inForce.sessionKeys.at(-1)?.created ?? 0,

@@ -116,9 +116,7 @@ export interface AccountLog extends Pick<Journal, 'size' | 'catchUp'> {
 
 /** The interface that the server needs of the journal. */
 export interface ServerJournal extends Journal, AccountLog {
-  /** Whether other nodes append to it too. */
-  readonly isShared: boolean;
-  /** The name in the ids of derived rows. */
+  /** The name of the node that began the journal. */
   readonly name: string;
   /** Index of the oldest entry that is kept. */
   readonly first: number;

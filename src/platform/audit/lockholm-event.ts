@@ -8,6 +8,8 @@ import type { EventFacts } from './contract.ts';
 export const LOCKHOLM_SOURCE = 'lockholm';
 /** Batches of events were forged or removed in the database. */
 export const JOURNAL_TAMPERED = 'JournalTampered';
+/** The journal has fewer entries than a snapshot in the database covers. */
+export const JOURNAL_CUT_SHORT = 'JournalCutShort';
 
 /**
  * The account and Region that an event belongs to. Events of the whole node belong to an account that the server

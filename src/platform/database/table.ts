@@ -139,8 +139,8 @@ export const untypedTable = (name: TableName): Table<object> =>
 /** Single records of the server, each with an id and a row type of its own. */
 export const settingTable = defineTable<object>({
   ...untypedTable('setting'),
-  // These change often, and an old one is harmless: it causes a wait, or more reading of the journal.
-  isDeciding: { except: ['clock-guard', 'init-lock', 'declaration-entries/', 'domain-recorded/'] },
+  // These change often, and an old one is harmless: it causes a wait.
+  isDeciding: { except: ['clock-guard', 'init-lock'] },
 });
 
 /** Merges the rows and conditions of changes, so that they commit atomically. Pass a long list as an array. */

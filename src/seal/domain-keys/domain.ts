@@ -14,6 +14,7 @@ import { accountTable } from '../../platform/auth/accounts.ts';
 import type { SessionKeys } from '../../platform/auth/session.ts';
 import { isConflict, retryConflicts } from '../../platform/database/conflict.ts';
 import type { Store } from '../../platform/database/contract.ts';
+import { engineAuthenticator } from '../../platform/database/engine-authenticator.ts';
 import type { FrontRows, Rows } from '../../platform/database/rows-contract.ts';
 import type { Tables } from '../../platform/database/table.ts';
 import { settingTable } from '../../platform/database/table.ts';
@@ -63,7 +64,7 @@ export type StateReason =
   | 'found'
   | 'confirmed';
 
-const SCAN_POLL_MS = 1000;
+const SAVE_POLL_MS = 1000;
 
 /** The journal's entries of states have no MAC, and retention can be faked. So a deciding row has the epoch too. */
 const epochTable = settingTable.as<{ readonly epoch: number }>();
@@ -76,12 +77,18 @@ export class Domain {
   readonly #parts: DomainParts;
   #inForce: DomainFacts | undefined;
   #rows: Rows | undefined;
-  #recorded: RecordedStates | undefined;
+  readonly #recorded: RecordedStates;
   readonly #changes = new TaskQueue();
-  #stopSavingScans: (() => void) | undefined;
+  #saving: Promise<void> | undefined;
+  #stopSaving: (() => void) | undefined;
 
   constructor(parts: DomainParts) {
     this.#parts = parts;
+    this.#recorded = new RecordedStates({
+      ...parts,
+      authenticator: engineAuthenticator(parts.engine),
+      onDamage: (error) => parts.log('domain-snapshot-damaged', { message: error.message }),
+    });
     this.guardedStore = guardTokens(parts.store, this, parts.tables);
   }
 
@@ -108,7 +115,6 @@ export class Domain {
    * deliberate, and the state is rotated to an epoch after the journal's last.
    */
   async start(rows: Rows, restored = false): Promise<void> {
-    this.#recorded = new RecordedStates(rows, this.#parts.journal);
     const recorded = await this.#recorded.read();
     await this.#requireSavedEpoch(rows, recorded.epoch);
     this.#rows = rows;
@@ -116,9 +122,9 @@ export class Domain {
     else await this.#compare(recorded, restored);
     // A backup may hold a session key that was revoked later.
     if (restored) await this.revokeSessions();
-    await this.#saveScan();
+    await this.#saveRecorded();
     await this.#saveEpoch();
-    this.#stopSavingScans = repeat(SCAN_POLL_MS, () => this.#saveScanIfDue());
+    this.#stopSaving = repeat(SAVE_POLL_MS, this.#saveRecorded);
   }
 
   /** The state is not a deciding row, so only its epoch shows a change that the feed hides. Calls fail until it is loaded. */
@@ -132,7 +138,7 @@ export class Domain {
   async #requireSavedEpoch(rows: Rows, recorded = 0): Promise<void> {
     const saved = (await rows.get(epochTable, EPOCH_ROW))?.value.epoch ?? 0;
     // Another node may have changed the state since it was loaded.
-    if (this.#parts.journal.isShared && Math.max(saved, recorded) > this.inForce.epoch) await this.refresh();
+    if (Math.max(saved, recorded) > this.inForce.epoch) await this.refresh();
     if (saved > this.inForce.epoch) throw staleState(this.inForce.epoch, saved);
   }
 
@@ -208,8 +214,8 @@ export class Domain {
   }
 
   async stop(): Promise<void> {
-    this.#stopSavingScans?.();
-    await this.#changes.idle();
+    this.#stopSaving?.();
+    await Promise.all([this.#changes.idle(), this.#saving]);
   }
 
   /** If another node creates the first state at the same time, one wins and the others use its state. */
@@ -253,9 +259,8 @@ export class Domain {
   }
 
   async #change(reason: StateReason, proposed: SealedState): Promise<DomainFacts> {
-    const { store, journal } = this.#parts;
+    const { store } = this.#parts;
     const next = { ...proposed, version: this.inForce.version + 1 };
-    const at = journal.size;
     try {
       await commitWithEvent(this.#parts, this.#event(reason, next), (event) =>
         store.commit({
@@ -267,11 +272,10 @@ export class Domain {
       if (isConflict(error)) await this.#refreshNow();
       throw error;
     }
-    this.#recorded?.note({ epoch: next.epoch, sha256: sealedHash(next), at });
     this.#inForce = await this.#open(next);
     // A rotation of the seal is rewriting all rows. The start that follows it saves the epoch.
     if (reason !== 'seal-rotated' && reason !== 'row-key-retired')
-      await this.#saveEpoch(reason === 'sessions-revoked' && journal.isShared);
+      await this.#saveEpoch(reason === 'sessions-revoked');
     return this.#inForce;
   }
 
@@ -290,10 +294,7 @@ export class Domain {
    * a commit was unknown, or the journal is new. Also used to repeat an entry for retention.
    */
   async #record(stored: StoredState, reason: StateReason): Promise<void> {
-    const { journal } = this.#parts;
-    const at = journal.size;
-    await journal.append(this.#event(reason, stored));
-    this.#recorded?.note({ epoch: stored.epoch, sha256: sealedHash(stored), at });
+    await this.#parts.journal.append(this.#event(reason, stored));
   }
 
   /** Loads a state into the engine, and checks the row's epoch against the sealed one, because the row has no MAC. */
@@ -331,16 +332,7 @@ export class Domain {
     });
   }
 
-  /**
-   * Repeats the state's entry in the current segment, so that retention can delete older segments, and saves a
-   * saved scan, so that startup stays fast.
-   */
-  async #saveScan(): Promise<void> {
-    if (this.#recorded?.aging === true) await this.#record(this.inForce, 'confirmed');
-    if (this.#recorded?.behind === true) await this.#recorded.save();
-  }
-
-  /** The state has changed already, and the next start retries. So this rejects only if other nodes depend on the row. */
+  /** The state has changed already, and the next start retries. So this rejects only if other nodes may depend on the row. */
   async #saveEpoch(isRequired = false): Promise<void> {
     const [rows, { epoch }] = [this.#rows, this.inForce];
     await retryConflicts(async () => {
@@ -353,12 +345,14 @@ export class Domain {
     });
   }
 
-  async #saveScanIfDue(): Promise<void> {
-    if (this.#recorded?.aging !== true && this.#recorded?.behind !== true) return;
-    await this.#changes
-      .run(() => this.#saveScan())
-      .catch((error: unknown) => {
-        this.#parts.log('domain-mark-not-saved', errorOrigin(error));
+  /** Never rejects, because a failure only delays retention and the next start. */
+  readonly #saveRecorded = (): Promise<void> => {
+    this.#saving ??= this.#recorded
+      .keepUp(() => this.#changes.run(() => this.#record(this.inForce, 'confirmed')))
+      .catch((error: unknown) => this.#parts.log('domain-mark-not-saved', errorOrigin(error)))
+      .finally(() => {
+        this.#saving = undefined;
       });
-  }
+    return this.#saving;
+  };
 }

@@ -3,6 +3,7 @@
 import { readFile } from 'node:fs/promises';
 import { backupTable } from '../../backup/record.ts';
 import { readPendingRestore, verifyRestored } from '../../backup/restore/pending-restore.ts';
+import { convertSnapshots } from '../../convert/earlier-snapshots.ts';
 import type { Log } from '../../core/log.ts';
 import { checkRowsAtStart, followJournal } from '../../log/check-rows.ts';
 import { openCustodians } from '../../operator/custodians/start.ts';
@@ -50,7 +51,9 @@ export async function unseal(
   const isRestored = restore !== undefined && restore.store !== 'in-place';
   await importSegmentFiles({ ...opening, ...storage, rows, authenticator, isRestored });
   closing.defer(() => audit.finish());
-  const recovery = await audit.begin(authenticator);
+  const recovery = await audit.begin(authenticator, (unchecked) =>
+    convertSnapshots({ ...opening, store: unchecked, authenticator, journal: audit.journal }),
+  );
   logTruncation(audit, log);
   // A backup is taken while the server runs, so a restored folder always needs recovery.
   if (restore === undefined) logRecovery(recovery, log);
@@ -61,7 +64,8 @@ export async function unseal(
     closing.defer(followJournal(freshRows, rows, report));
     domain.watchEpoch(rows);
   }
-  const declarations = closing.adopt(await audit.openDeclarations(rows), (open) => open.close());
+  const stopLeading = audit.lead(rows);
+  closing.defer(stopLeading);
   await domain.start(rows, restore !== undefined);
   await checkRowsAtStart(freshRows, [backupTable], restore !== undefined);
   const ownRoots =
@@ -78,7 +82,7 @@ export async function unseal(
     domain,
     rows,
     restore,
-    declarations,
+    stopLeading,
     custodians,
     sharedSettings,
   };

@@ -2,7 +2,7 @@
 
 import type { Call } from '../../core/call.ts';
 import type { Region } from '../../core/ids.ts';
-import type { LastUsage } from '../../platform/audit/views/journal-views.ts';
+import type { Views } from '../../platform/audit/views/views.ts';
 import type { Authorizer } from '../../platform/auth/authorizer.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
 import type { Log } from '../../wire/process-log.ts';
@@ -55,7 +55,7 @@ export interface Kms {
   readonly clusters: HsmClusters;
   readonly imports: ImportBackend;
   readonly importKeys: ImportKeys;
-  readonly lastUsage: LastUsage;
+  readonly lastUsage: Views['lastUsage'];
   readonly recipients: Recipients;
   readonly requestQuotas: RequestQuotas;
   readonly events: ServiceEvents;

@@ -23,7 +23,7 @@ import {
   type RowsChanged,
   splitChange,
 } from './entries.ts';
-import { Snapshots } from './snapshot.ts';
+import { SavedStates } from './snapshot.ts';
 import { ABSENT, keyOf, StateMap } from './state-map.ts';
 
 export interface RowLogParts {
@@ -62,7 +62,7 @@ export class RowLog {
   onChange: ((changes: TableChanges) => void) | undefined;
   readonly #parts: RowLogParts;
   readonly #authenticator: RowAuthenticator;
-  readonly #snapshots: Snapshots;
+  readonly #snapshots: SavedStates;
   #index = 0;
   #sequence = 0;
   #unsaved = 0;
@@ -72,15 +72,14 @@ export class RowLog {
   constructor(parts: RowLogParts, authenticator: RowAuthenticator) {
     this.#parts = parts;
     this.#authenticator = authenticator;
-    this.#snapshots = new Snapshots(parts.store, authenticator);
+    this.#snapshots = new SavedStates(parts.store, authenticator);
   }
 
   async load(): Promise<void> {
     const { journal } = this.#parts;
-    const snapshot = await this.#snapshots.load();
-    const { index = 0, sequence = 0, pages = [] } = snapshot ?? {};
+    const { index, sequence = 0, states } = await this.#snapshots.load();
     await journal.catchUp();
-    this.states = new StateMap(pages);
+    this.states = states;
     this.onChange?.('unknown');
     this.isIncomplete = index < journal.first;
     [this.savedIndex, this.#index, this.#sequence] = [index, Math.min(index, journal.size), sequence];
@@ -137,10 +136,13 @@ export class RowLog {
   }
 
   async #save(): Promise<void> {
-    // A snapshot would make the incomplete states look complete.
-    if (this.isIncomplete) return;
-    const [index, changes] = [this.#index, this.#unsaved];
-    await this.#snapshots.save({ index, sequence: this.#sequence }, this.states.pages);
+    let [index, changes] = [this.savedIndex, 0];
+    await this.#snapshots.save(() => {
+      // A snapshot would make the incomplete states look complete.
+      if (this.isIncomplete) return undefined;
+      [index, changes] = [this.#index, this.#unsaved];
+      return { index, sequence: this.#sequence, states: this.states };
+    });
     this.#unsaved -= changes;
     this.savedIndex = index;
   }

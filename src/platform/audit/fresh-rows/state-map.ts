@@ -21,22 +21,27 @@ export function refOf(key: string): RowRef {
   return { table: text.slice(0, space), id: text.slice(space + 1) };
 }
 
-export interface Page {
-  /** Keys in order, each followed by its state. It is never empty. */
-  readonly items: string[];
-  /** The id of the page's row in a snapshot, until the page changes. */
-  id: string | undefined;
-}
-
 /** Twice the number of rows in a full page. */
 const MAX_ITEMS = 2000;
 
-/** A sorted map. It has pages, so that an insert is cheap and a snapshot rewrites only what has changed. */
-export class StateMap {
-  readonly pages: Page[];
+/** Beyond this many changed keys, remembering them costs more than storing all states. */
+const MAX_CHANGED = 50_000;
 
-  constructor(pages: Page[] = []) {
-    this.pages = pages;
+/** A sorted map. It has pages, so that an insert is cheap. */
+export class StateMap {
+  /** Each page has keys in order, each followed by its state. None is empty. */
+  readonly #pages: string[][];
+  #changed: Set<string> | undefined = new Set();
+
+  constructor(pages: readonly string[][] = []) {
+    this.#pages = pages.filter((page) => page.length > 0);
+  }
+
+  /** Returns the keys that were set since the last call, or undefined if they were too many. */
+  takeChanged(): ReadonlySet<string> | undefined {
+    const changed = this.#changed;
+    this.#changed = new Set();
+    return changed;
   }
 
   get(key: string): string {
@@ -50,22 +55,22 @@ export class StateMap {
     if (state === ABSENT) items.splice(at, found);
     else items.splice(at, found, key, state);
     const parts = items.length > MAX_ITEMS ? [items, items.splice(MAX_ITEMS / 2)] : [items];
-    const pages = parts.filter((part) => part.length > 0).map((part) => ({ items: part, id: undefined }));
-    this.pages.splice(number, 1, ...pages);
+    this.#pages.splice(number, 1, ...parts.filter((part) => part.length > 0));
+    if ((this.#changed?.add(key).size ?? 0) > MAX_CHANGED) this.#changed = undefined;
   }
 
   /** Yields the keys from `first` on. The map MUST NOT change meanwhile. */
   *keysFrom(first: string): Generator<string> {
-    for (let { number, at } = this.#find(first); number < this.pages.length; number++, at = 0)
+    for (let { number, at } = this.#find(first); number < this.#pages.length; number++, at = 0)
       for (const items = this.#items(number); at < items.length; at += 2) yield itemAt(items, at);
   }
 
   #items(number: number): string[] {
-    return this.pages[number]?.items ?? [];
+    return this.#pages[number] ?? [];
   }
 
   #find(key: string) {
-    const number = Math.max(0, countWhile(this.pages.length, (i) => itemAt(this.#items(i), 0) <= key) - 1);
+    const number = Math.max(0, countWhile(this.#pages.length, (i) => itemAt(this.#items(i), 0) <= key) - 1);
     const items = this.#items(number);
     return { number, items, at: 2 * countWhile(items.length / 2, (i) => itemAt(items, 2 * i) < key) };
   }

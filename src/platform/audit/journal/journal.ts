@@ -46,7 +46,6 @@ const FRUITLESS_RUNS = 100;
 
 /** Until `open` it appears empty, and nothing can be appended, because both need an engine. */
 export class BlockJournal implements ServerJournal {
-  readonly isShared = true;
   readonly #options: JournalOptions;
   #opened: { readonly parts: LogParts; readonly reader: LogReader; readonly appender: Appender } | undefined;
   readonly #recent = new RecentEntries();
@@ -94,7 +93,7 @@ export class BlockJournal implements ServerJournal {
   get lastTime(): number {
     return this.#stored?.head.lastTime ?? 0;
   }
-  /** The name in the ids of derived rows. It is the same on every node. */
+  /** The name of the node that began the journal. It is the same on every node. */
   get name(): string {
     return this.#head.name;
   }

@@ -13,7 +13,7 @@ const CHUNK_BYTES = 4 * MIB;
 
 /** The journal at the instant of a cut. */
 export interface LogSnapshot {
-  /** The name in the ids of derived rows. */
+  /** The name of the node that began the journal. */
   readonly name: string;
   readonly first: number;
   readonly size: number;

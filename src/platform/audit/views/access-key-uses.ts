@@ -2,10 +2,8 @@
  * Derives from the journal when each access key and each role was last used (IAM API reference, "GetAccessKeyLastUsed"
  * and "RoleLastUsed").
  */
-import type { JsonObject } from '../../../core/json.ts';
-import type { EntryFacts } from '../entry.ts';
-import type { Inventory } from './inventory.ts';
-import { LatestRows } from './latest-rows.ts';
+import { parseBody } from '../entry.ts';
+import type { Reducer } from '../follower/fold.ts';
 
 export type AccessKeyUse = {
   /** Milliseconds since the epoch. */
@@ -15,28 +13,25 @@ export type AccessKeyUse = {
   readonly service: string;
 };
 
-/** The last use by long-term access key id, or by the unique id of a role. */
-export class AccessKeyUsesView extends LatestRows<AccessKeyUse> {
-  constructor(node: string, inventory: Inventory) {
-    super(node, inventory, { rowPrefix: (id) => `access-key/${id}/`, parse });
-  }
-
-  /** A refused request counts too, because its signature was valid. Role sessions count as uses of the role. */
-  apply(facts: EntryFacts): void {
+/**
+ * The topic is the id of a long-term access key, or the unique id of a role, and has one empty name. A refused request
+ * counts too, because its signature was valid. Role sessions count as uses of the role.
+ */
+export const accessKeyUses: Reducer<AccessKeyUse> = {
+  name: 'access-key',
+  apply(entry, facts, put) {
     const { accessKeyId, principalId } = facts.caller ?? facts;
+    const { name, time, region, source } = facts;
     const id =
       accessKeyId?.startsWith('AKIA') || accessKeyId?.startsWith('XKSA') ? accessKeyId : roleOf(principalId);
-    if (id === undefined) return;
-    const { time, region, source } = facts;
-    this.record(id, { time, region, service: source.replace('.amazonaws.com', '') });
-  }
-}
+    if (id !== undefined) put(id, '', { time, region, service: source.replace('.amazonaws.com', '') });
+    if (name !== 'DeleteAccessKey' || source !== 'iam.amazonaws.com' || facts.errorCode !== undefined) return;
+    const deleted = parseBody(entry)?.requestParameters?.accessKeyId;
+    if (typeof deleted === 'string') put(deleted, '', null);
+  },
+  merge: (earlier, later) => (earlier.time > later.time ? earlier : later),
+};
 
 /** Extracts the role's unique id from the principal id of a role session. */
 const roleOf = (principalId = ''): string | undefined =>
   principalId.startsWith('AROA') ? principalId.split(':', 1)[0] : undefined;
-
-const parse = ({ time, region, service }: JsonObject): AccessKeyUse | undefined =>
-  typeof time === 'number' && typeof region === 'string' && typeof service === 'string'
-    ? { time, region, service }
-    : undefined;

@@ -5,12 +5,12 @@ import type { EncodedEvent, EventFacts } from '../contract.ts';
 import type { BlockJournal } from '../journal/journal.ts';
 import type { EventAccount } from '../lockholm-event.ts';
 import { sessionClosed, sessionOpened } from './counter-events.ts';
-import type { CountersView } from './counters.ts';
+import type { Views } from './views.ts';
 
 export interface CounterSessionsParts {
   readonly journal: Pick<BlockJournal, 'append' | 'settled'>;
   readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
-  readonly view: Pick<CountersView, 'counters'>;
+  readonly views: Pick<Views, 'counters'>;
   readonly home: EventAccount;
   readonly clock: Clock;
 }
@@ -64,11 +64,12 @@ export class CounterSessions {
   }
 
   async #end(session: string): Promise<void> {
-    const { journal, view, home, clock } = this.#parts;
+    const { journal, views, home, clock } = this.#parts;
     // Answers that arrived before the engine ended count as uses. Their callers append events within this turn.
     await turn();
     await journal.settled();
-    await this.#append(sessionClosed(home, clock.now(), session, view.counters(session)));
+    const counters = await views.counters(session);
+    await this.#append(sessionClosed(home, clock.now(), session, counters));
   }
 
   async #append(events: readonly EventFacts[]): Promise<void> {

@@ -1,13 +1,11 @@
 /**
- * Derives deliveries from the journal: who was issued credentials, and who received plaintext. A row has the first and the last
- * time for one pair, so it outlives the journal's retention, and applying an entry twice changes nothing.
+ * Derives deliveries from the journal: who was issued credentials, and who received plaintext. A delivery has the first
+ * and the last time for one pair, so it outlives the journal's retention.
  */
-import type { JsonObject } from '../../../core/json.ts';
-import { RowError } from '../../database/rows-contract.ts';
 import type { JournalEntry } from '../contract.ts';
 import { type Body, type EntryFacts, parseBody } from '../entry.ts';
-import { type Inventory, nextSerial } from './inventory.ts';
-import type { ViewRowChange, ViewRows } from './view-rows.ts';
+import type { Put, Reducer } from '../follower/fold.ts';
+import { JOURNAL_CUT_SHORT, JOURNAL_TAMPERED } from '../lockholm-event.ts';
 
 export type Delivery = {
   /** `ACCOUNT/ID` with the unique id of a user or role, `ACCOUNT/ACCOUNT` for a root, `issuer HOST`, or as below. */
@@ -17,14 +15,14 @@ export type Delivery = {
   /** Set for a long-term access key. */
   readonly accessKeyId?: string;
   /** Milliseconds since the epoch. For sessions, `last` is the latest expiry. */
-  first: number;
-  last: number;
+  readonly first: number;
+  readonly last: number;
   /** The last read of existing data, as opposed to a new data key. 0 or absent if there was none. */
-  lastRead?: number;
+  readonly lastRead?: number;
   /** The last such read through a presigned URL. */
-  lastPresigned?: number;
+  readonly lastPresigned?: number;
   /** For sessions, when the newest key that may have signed one was created. Absent if that is not known. */
-  sessionKeyCreated?: number;
+  readonly sessionKeyCreated?: number;
 };
 
 /** The topic of credentials. The topics of plaintext are ARNs of keys and buckets; a proxy's ARN has its credentials. */
@@ -100,215 +98,162 @@ interface IssuedElements {
   readonly accessKey?: { readonly accessKeyId: string; readonly userId?: string };
 }
 
-type Topics = Map<string, Map<string, Delivery>>;
-/** The stored ids have an earlier name for deliveries. */
-const rowPrefix = (topic: string): string => `receipt/${topic}/`;
+/** These events say that entries are missing. */
+const LOSSES: ReadonlySet<string> = new Set([JOURNAL_TAMPERED, JOURNAL_CUT_SHORT]);
 
-const GAP: Delivery = { holder: UNKNOWN_HOLDER, of: '', first: 0, last: Infinity };
+/** It stands for the deliveries of a topic while they cannot be read. */
+export const UNREADABLE: Delivery = { holder: UNKNOWN_HOLDER, of: '', first: 0, last: Infinity };
 
-export class DeliveriesView {
-  #recent: Topics = new Map();
-  #flushing: Topics = new Map();
-  readonly #node: string;
-  readonly #inventory: Inventory;
-
-  constructor(node: string, inventory: Inventory) {
-    this.#node = node;
-    this.#inventory = inventory;
-  }
-
-  get size(): number {
-    return this.#recent.size;
-  }
-
-  apply(entry: JournalEntry, facts: EntryFacts): void {
-    if (facts.source === XKS_SOURCE) {
-      this.#recordXksUse(entry, facts);
-      return;
-    }
-    if (WRITES.has(facts.name) && facts.errorCode === undefined) this.#recordWrite(entry, facts);
-    const kind = kinds.get(facts.name);
-    if (kind === undefined || facts.errorCode !== undefined) return;
-    if (facts.name === 'ReEncrypt' && facts.uses[0]?.keyArn !== facts.uses.at(-1)?.keyArn)
-      this.#recordCopy(facts.uses[0]?.keyArn, facts.uses.at(-1)?.keyArn, facts.time);
-    const body = facts.caller === undefined ? parseBody(entry) : undefined;
-    const identity = facts.caller ?? (body?.userIdentity as Identity | undefined);
-    if (identity?.type === 'Operator' || identity?.type === 'AWSService') return;
-    const { time } = facts;
-    const lastRead = kind === 'credentials' || NEW_DATA_KEYS.has(facts.name) ? 0 : time;
-    const lastPresigned =
-      (body ?? facts).additionalEventData?.AuthenticationMethod === 'QueryString' ? lastRead : 0;
-    const delivery = {
-      holder: holderOf(identity),
-      of: 'direct',
-      first: time,
-      last: time,
-      lastRead,
-      lastPresigned,
+/** Each pair of a holder and what it received is a name of its topic. */
+export const deliveries: Reducer<Delivery> = {
+  name: 'deliveries',
+  apply,
+  gap: (time, put) => recordGap(put, time),
+  merge: (earlier, later) => {
+    const max = (member: 'last' | 'lastRead' | 'lastPresigned' | 'sessionKeyCreated') =>
+      Math.max(earlier[member] ?? 0, later[member] ?? 0);
+    return {
+      ...earlier,
+      first: Math.min(earlier.first, later.first),
+      last: max('last'),
+      lastRead: max('lastRead'),
+      lastPresigned: max('lastPresigned'),
+      ...(later.sessionKeyCreated !== undefined && { sessionKeyCreated: max('sessionKeyCreated') }),
     };
-    if (kind === 'credentials') this.#recordIssued(delivery, parseBody(entry), facts);
-    else if (kind === 'proxy') this.#recordProxyCredential(facts.resources.find(isProxy), delivery);
-    else if (kind === 'pool') this.#recordPool(delivery, (body ?? facts).additionalEventData);
-    // The source of a copy is its last resource, and the source of a ReEncrypt its first key.
-    else if (kind === 'bucket') this.#record(facts.resources.at(-1)?.split('/', 1)[0], delivery);
-    else if (identity?.invokedBy === undefined) this.#record(facts.uses[0]?.keyArn, delivery);
-    else if (facts.name === 'Decrypt') this.#record(facts.uses[0]?.keyArn, { ...delivery, of: 'service' });
-  }
+  },
+};
 
-  /** Records that entries from before `time` can no longer be read. */
-  recordGap(time: number): void {
-    this.#record(ISSUED, { holder: UNKNOWN_HOLDER, of: '', first: 0, last: time });
+function apply(entry: JournalEntry, facts: EntryFacts, put: Put<Delivery>): void {
+  if (facts.type === 'LockholmEvent' && LOSSES.has(facts.name)) recordGap(put, facts.time);
+  if (facts.source === XKS_SOURCE) {
+    recordXksUse(put, entry, facts);
+    return;
   }
-
-  /** Returns the deliveries of all nodes. A pair can occur more than once. A forged, older or missing row is a gap. */
-  async get(rows: ViewRows, topic: string): Promise<readonly Delivery[]> {
-    // Read memory before the rows, so that deliveries that are written in the meantime are in one of the two.
-    const found = [this.#recent, this.#flushing].flatMap((topics) => [
-      ...(topics.get(topic)?.values() ?? []),
-    ]);
-    const expected = await this.#inventory.expect(rows, topic);
-    const stamps = new Map<string, JsonObject>();
-    for await (const { id, value } of rows.scan(rowPrefix(topic))) {
-      const { serial: _serial, run: _run, ...delivery } = value ?? {};
-      stamps.set(id, value ?? { serial: Infinity, run: this.#inventory.run });
-      found.push({ ...GAP, ...delivery });
-    }
-    if (await expected.areAll(stamps)) return found;
-    rows.onUnauthentic(rowPrefix(topic));
-    return [...found, { ...GAP }];
-  }
-
-  /** Reads a row, or the rows of a topic, that another node refused. */
-  async recheck(rows: ViewRows, id: string): Promise<void> {
-    const topic = /^receipt\/(.+)\/$/.exec(id)?.[1];
-    if (topic !== undefined) await this.get(rows, topic);
-    else if (!id.endsWith('/')) await rows.get(id);
-    else
-      await this.#inventory.readAll(rows, id).catch((error: unknown) => {
-        if (!(error instanceof RowError)) throw error;
-      });
-  }
-
-  /** Returns the rows to write. The caller MUST then call `commitFlush`, or `abortFlush` if the write failed. */
-  async beginFlush(rows: ViewRows): Promise<readonly ViewRowChange[]> {
-    this.#flushing = this.#recent;
-    this.#recent = new Map();
-    const changes: ViewRowChange[] = [];
-    for (const [topic, deliveries] of this.#flushing) {
-      const expected = await this.#inventory.expect(rows, topic);
-      const serials = new Map<string, number>();
-      for (const [pair, delivery] of deliveries) {
-        const id = `${rowPrefix(topic)}${pair}/${this.#node}`;
-        const { value } = (await rows.get(id)) ?? { value: { serial: -1 } };
-        // Such a row stays a gap until it is rebuilt. One that a rebuild has yet to list can only add to the delivery.
-        const isListed = expected.serialOf(id) !== undefined;
-        if (
-          value === undefined ||
-          !(await expected.isCurrent(id, isListed ? value : { run: this.#inventory.run }))
-        ) {
-          rows.onUnauthentic(id);
-          continue;
-        }
-        widen(delivery, { ...delivery, ...value });
-        const serial = nextSerial(value.serial);
-        serials.set(id, serial);
-        changes.push([id, { ...delivery, serial, run: this.#inventory.run }]);
-      }
-      this.#inventory.add(topic, serials);
-    }
-    return changes;
-  }
-  commitFlush(): void {
-    this.#flushing = new Map();
-  }
-  abortFlush(): void {
-    for (const [topic, deliveries] of this.#flushing)
-      for (const each of deliveries.values()) this.#record(topic, each);
-    this.#flushing = new Map();
-  }
-
-  /** A provider has the plaintext that it encrypts, too. */
-  #recordXksUse(entry: JournalEntry, { uses: [use], caller, time }: EntryFacts): void {
-    const holder = String((caller ?? parseBody(entry)?.userIdentity)?.arn ?? UNKNOWN_HOLDER);
-    this.#record(use && xksTopic(use.keyArn), { holder, of: 'direct', first: time, last: time });
-  }
-
-  /** An erased body does not name its proxy, and so counts as a gap. */
-  #recordProxyCredential(proxy: string | undefined, delivery: Delivery): void {
-    if (proxy === undefined) this.recordGap(delivery.last);
-    else this.#record(proxy, delivery);
-  }
-
-  #recordWrite(entry: JournalEntry, facts: EntryFacts): void {
-    const { name, resources, time } = facts;
-    const data = (facts.caller ? facts : parseBody(entry))?.additionalEventData;
-    const { storedUnder, storedAt, takenFrom } = data ?? {};
-    const [to, from] = [resources[0], name === 'UpdateObjectEncryption' ? resources[0] : resources.at(-1)];
-    const bucket = to?.split('/', 1)[0];
-    if (bucket === undefined) return;
-    if (typeof storedUnder === 'string')
-      this.#record(materialsTopic(bucket), {
-        holder: storedUnder,
-        of: 'material',
-        first: time,
-        last: Number(storedAt),
-      });
-    if (!COPIES.has(name)) return;
-    if (from !== to) this.#recordCopy(from?.split('/', 1)[0], bucket, time);
-    else if (takenFrom === undefined || takenFrom !== storedUnder)
-      this.#recordCopy(bucket, bucket, time, IN_PLACE);
-    if (keyOf(takenFrom) !== keyOf(storedUnder)) this.#recordCopy(keyOf(takenFrom), bucket, time);
-  }
-
-  #recordCopy(from: unknown, to: string | undefined, time: number, of = 'copy'): void {
-    if (typeof from === 'string' && to !== undefined)
-      this.#record(copiesTopic(from), { holder: to, of, first: time, last: time });
-  }
-
-  /** An erased body does not name its pool, and so counts as a gap. */
-  #recordPool(delivery: Delivery, data: EntryFacts['additionalEventData'] | undefined): void {
-    const { sourcePool, sourceKey, targetPool, targetKey } = data ?? {};
-    if (typeof sourcePool !== 'string') {
-      if (delivery.holder === UNKNOWN_HOLDER) this.recordGap(delivery.last);
-      return;
-    }
-    this.#record(poolTopic(sourcePool), delivery);
-    if (typeof sourceKey === 'string') this.#record(sourceKey, { ...delivery, of: 'volume' });
-    if (typeof targetPool === 'string')
-      for (const from of [poolTopic(sourcePool), sourceKey])
-        this.#recordCopy(from, poolTopic(targetPool), delivery.last, String(targetKey));
-  }
-
-  #recordIssued(delivery: Delivery, body: Body | undefined, facts: EntryFacts): void {
-    // A session token is the caller's own, and outlives the access key that obtained it.
-    const own = facts.name === 'GetSessionToken' && { of: delivery.holder };
-    const sessionKeyCreated = body?.additionalEventData?.sessionKeyCreated;
-    const signed = typeof sessionKeyCreated === 'number' && { sessionKeyCreated };
-    const issued = { ...delivery, ...issuedBy(body, facts), ...own, ...signed };
-    this.#record(ISSUED, issued);
-    if (body?.additionalEventData?.openTrust === true)
-      this.#record(ISSUED, { ...issued, holder: ANONYMOUS_HOLDER });
-  }
-
-  #record(topic: string | undefined, delivery: Delivery): void {
-    if (topic === undefined) return;
-    const pair = `${delivery.holder}/${delivery.accessKeyId ?? delivery.of}`;
-    widen(this.#recent.getOrInsertComputed(topic, () => new Map()).getOrInsert(pair, delivery), delivery);
-  }
+  if (WRITES.has(facts.name) && facts.errorCode === undefined) recordWrite(put, entry, facts);
+  const kind = kinds.get(facts.name);
+  if (kind === undefined || facts.errorCode !== undefined) return;
+  if (facts.name === 'ReEncrypt' && facts.uses[0]?.keyArn !== facts.uses.at(-1)?.keyArn)
+    recordCopy(put, facts.uses[0]?.keyArn, facts.uses.at(-1)?.keyArn, facts.time);
+  const body = facts.caller === undefined ? parseBody(entry) : undefined;
+  const identity = facts.caller ?? (body?.userIdentity as Identity | undefined);
+  if (identity?.type === 'Operator' || identity?.type === 'AWSService') return;
+  const { time } = facts;
+  const lastRead = kind === 'credentials' || NEW_DATA_KEYS.has(facts.name) ? 0 : time;
+  const lastPresigned =
+    (body ?? facts).additionalEventData?.AuthenticationMethod === 'QueryString' ? lastRead : 0;
+  const delivery = {
+    holder: holderOf(identity),
+    of: 'direct',
+    first: time,
+    last: time,
+    lastRead,
+    lastPresigned,
+  };
+  if (kind === 'credentials') recordIssued(put, delivery, parseBody(entry), facts);
+  else if (kind === 'proxy') recordProxyCredential(put, facts.resources.find(isProxy), delivery);
+  else if (kind === 'pool') recordPool(put, delivery, (body ?? facts).additionalEventData);
+  // The source of a copy is its last resource, and the source of a ReEncrypt its first key.
+  else if (kind === 'bucket') record(put, facts.resources.at(-1)?.split('/', 1)[0], delivery);
+  else if (identity?.invokedBy === undefined) record(put, facts.uses[0]?.keyArn, delivery);
+  else if (facts.name === 'Decrypt') record(put, facts.uses[0]?.keyArn, { ...delivery, of: 'service' });
 }
+
+/** Records that entries from before `time` can no longer be read. */
+function recordGap(put: Put<Delivery>, time: number): void {
+  record(put, ISSUED, { holder: UNKNOWN_HOLDER, of: '', first: 0, last: time });
+}
+
+/** A provider has the plaintext that it encrypts, too. */
+function recordXksUse(
+  put: Put<Delivery>,
+  entry: JournalEntry,
+  { uses: [use], caller, time }: EntryFacts,
+): void {
+  const holder = String((caller ?? parseBody(entry)?.userIdentity)?.arn ?? UNKNOWN_HOLDER);
+  record(put, use && xksTopic(use.keyArn), { holder, of: 'direct', first: time, last: time });
+}
+
+/** An erased body does not name its proxy, and so counts as a gap. */
+function recordProxyCredential(put: Put<Delivery>, proxy: string | undefined, delivery: Delivery): void {
+  if (proxy === undefined) recordGap(put, delivery.last);
+  else record(put, proxy, delivery);
+}
+
+function recordWrite(put: Put<Delivery>, entry: JournalEntry, facts: EntryFacts): void {
+  const { name, resources, time } = facts;
+  const data = (facts.caller ? facts : parseBody(entry))?.additionalEventData;
+  const { storedUnder, storedAt, takenFrom } = data ?? {};
+  const [to, from] = [resources[0], name === 'UpdateObjectEncryption' ? resources[0] : resources.at(-1)];
+  const bucket = to?.split('/', 1)[0];
+  if (bucket === undefined) return;
+  if (typeof storedUnder === 'string')
+    record(put, materialsTopic(bucket), {
+      holder: storedUnder,
+      of: 'material',
+      first: time,
+      last: Number(storedAt),
+    });
+  if (!COPIES.has(name)) return;
+  if (from !== to) recordCopy(put, from?.split('/', 1)[0], bucket, time);
+  else if (takenFrom === undefined || takenFrom !== storedUnder)
+    recordCopy(put, bucket, bucket, time, IN_PLACE);
+  if (keyOf(takenFrom) !== keyOf(storedUnder)) recordCopy(put, keyOf(takenFrom), bucket, time);
+}
+
+function recordCopy(
+  put: Put<Delivery>,
+  from: unknown,
+  to: string | undefined,
+  time: number,
+  of = 'copy',
+): void {
+  if (typeof from === 'string' && to !== undefined)
+    record(put, copiesTopic(from), { holder: to, of, first: time, last: time });
+}
+
+/** An erased body does not name its pool, and so counts as a gap. */
+function recordPool(
+  put: Put<Delivery>,
+  delivery: Delivery,
+  data: EntryFacts['additionalEventData'] | undefined,
+): void {
+  const { sourcePool, sourceKey, targetPool, targetKey } = data ?? {};
+  if (typeof sourcePool !== 'string') {
+    if (delivery.holder === UNKNOWN_HOLDER) recordGap(put, delivery.last);
+    return;
+  }
+  record(put, poolTopic(sourcePool), delivery);
+  if (typeof sourceKey === 'string') record(put, sourceKey, { ...delivery, of: 'volume' });
+  if (typeof targetPool === 'string')
+    for (const from of [poolTopic(sourcePool), sourceKey])
+      recordCopy(put, from, poolTopic(targetPool), delivery.last, String(targetKey));
+}
+
+function recordIssued(
+  put: Put<Delivery>,
+  delivery: Delivery,
+  body: Body | undefined,
+  facts: EntryFacts,
+): void {
+  // A session token is the caller's own, and outlives the access key that obtained it.
+  const own = facts.name === 'GetSessionToken' && { of: delivery.holder };
+  const sessionKeyCreated = body?.additionalEventData?.sessionKeyCreated;
+  const signed = typeof sessionKeyCreated === 'number' && { sessionKeyCreated };
+  const issued = { ...delivery, ...issuedBy(body, facts), ...own, ...signed };
+  record(put, ISSUED, issued);
+  if (body?.additionalEventData?.openTrust === true)
+    record(put, ISSUED, { ...issued, holder: ANONYMOUS_HOLDER });
+}
+
+function record(put: Put<Delivery>, topic: string | undefined, delivery: Delivery): void {
+  if (topic !== undefined) put(topic, pairOf(delivery), delivery);
+}
+
+/** Returns the name of a delivery within its topic. */
+export const pairOf = ({ holder, accessKeyId, of }: Delivery): string => `${holder}/${accessKeyId ?? of}`;
 
 /** Returns the ARN in a material's name, `kms <key ARN> <material id>`. */
 const keyOf = (material: unknown): string | undefined => /^kms (\S+)/.exec(String(material))?.[1];
-
-function widen(delivery: Delivery, other: Delivery): void {
-  const { first, last, lastRead = 0, lastPresigned = 0, sessionKeyCreated } = other;
-  if (sessionKeyCreated !== undefined)
-    delivery.sessionKeyCreated = Math.max(delivery.sessionKeyCreated ?? 0, sessionKeyCreated);
-  delivery.first = Math.min(delivery.first, first);
-  delivery.last = Math.max(delivery.last, last);
-  delivery.lastRead = Math.max(delivery.lastRead ?? 0, lastRead);
-  delivery.lastPresigned = Math.max(delivery.lastPresigned ?? 0, lastPresigned);
-}
 
 /** All sessions of a role are one holder, so that callers cannot add rows by choosing session names. */
 function holderOf(identity: Identity | undefined): string {

@@ -1,12 +1,8 @@
 /**
  * Derives from the journal the last successful cryptographic use of each key (KMS API reference, "GetKeyLastUsage").
  */
-import { parseKmsArn } from '../../../core/ids.ts';
-import type { JsonObject } from '../../../core/json.ts';
 import type { KeyLastUsageTrackingOperation } from '../../../core/shapes/kms.ts';
-import type { EntryFacts } from '../entry.ts';
-import type { Inventory } from './inventory.ts';
-import { LatestRows } from './latest-rows.ts';
+import type { Reducer } from '../follower/fold.ts';
 
 export type KeyUsage = {
   readonly operation: KeyLastUsageTrackingOperation;
@@ -34,28 +30,26 @@ const TRACKED: ReadonlySet<string> = new Set<KeyLastUsageTrackingOperation>([
 ]);
 const isTracked = (name: string): name is KeyLastUsageTrackingOperation => TRACKED.has(name);
 
-/** The last use by key ARN. Only the operations in `TRACKED` count. */
-export class LastUsageView extends LatestRows<KeyUsage> {
-  constructor(node: string, inventory: Inventory) {
-    super(node, inventory, { rowPrefix, parse: parseUsage });
-  }
-
-  /** Counts every key that a call used, such as both keys of ReEncrypt. */
-  apply(facts: EntryFacts): void {
+/** The topic is the key's ARN, and has one empty name. Every key that a call used counts, such as both of ReEncrypt. */
+export const keyUsage: Reducer<KeyUsage> = {
+  name: 'usage',
+  apply(_, facts, put) {
     const { name, time, uses } = facts;
+    if (name === 'DeleteKey' && facts.type === 'AwsServiceEvent')
+      for (const keyArn of facts.resources) put(keyArn, '', null);
     if (uses.length === 0 || facts.errorCode !== undefined || !isTracked(name)) return;
     const usage: KeyUsage = { operation: name, time, eventId: facts.id, requestId: facts.requestId };
-    for (const { keyArn } of uses) this.record(keyArn, usage);
-  }
-}
+    for (const { keyArn } of uses) put(keyArn, '', usage);
+  },
+  merge: (earlier, later) => (earlier.time > later.time ? earlier : later),
+};
 
-function rowPrefix(keyArn: string): string | undefined {
-  const arn = parseKmsArn(keyArn);
-  return arn && `usage/${arn.account}/${arn.region}/${arn.resource.replace('key/', '')}/`;
-}
-
-function parseUsage({ operation, time, eventId, requestId }: JsonObject): KeyUsage | undefined {
-  if (typeof operation !== 'string' || !isTracked(operation) || typeof time !== 'number') return undefined;
-  if (typeof eventId !== 'string' || typeof requestId !== 'string') return undefined;
-  return { operation, time, eventId, requestId };
-}
+/** Since when uses are tracked, in ms since the epoch. Topic and name are empty. */
+export const trackingStart: Reducer<number> = {
+  name: 'since',
+  apply({ index }, { time }, put) {
+    if (index === 0) put('', '', time);
+  },
+  gap: (time, put) => put('', '', time),
+  merge: Math.max,
+};

@@ -9,11 +9,11 @@ export const getKeyLastUsage = onKey('GetKeyLastUsage', {
   readOnly: true,
   audit: ['KeyId'],
   async run(_input, _call, { value: key }, kms) {
-    const last = await kms.lastUsage.get(arnOf(key));
+    const { last, trackingStart } = await kms.lastUsage(arnOf(key));
     return {
       KeyId: key.id,
       KeyCreationDate: key.created,
-      TrackingStartDate: kms.lastUsage.trackingStart,
+      TrackingStartDate: trackingStart,
       KeyLastUsage:
         // Ignore uses of an earlier replica in this Region, which had the same ARN.
         last === undefined || last.time < key.created

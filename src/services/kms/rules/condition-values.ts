@@ -197,8 +197,8 @@ function constraintTypes(constraints: GrantConstraints): ConditionValues {
  * before tracking began may not be the last one.
  */
 async function idleDays(key: KeyRecord, now: number, { lastUsage }: Kms): Promise<ConditionValues> {
-  const last = await lastUsage.get(arnOf(key));
-  const since = Math.max(key.created, last?.time ?? 0, lastUsage.trackingStart);
+  const { last, trackingStart } = await lastUsage(arnOf(key));
+  const since = Math.max(key.created, last?.time ?? 0, trackingStart);
   return one(Math.max(0, Math.floor((now - since) / DAY_MS)));
 }
 

@@ -1,2 +1,2 @@
--- No column changes. An older Lockholm would ignore these tables: log-bundle.
+-- No column changes. An older Lockholm would ignore these tables: log-bundle, derived.
 SELECT 1;
