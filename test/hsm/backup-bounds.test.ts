@@ -146,6 +146,22 @@ test('a user who has used up its receipts stops no other, and frees them once th
   local.drop();
 });
 
+test('a session key does not keep the receipts of its deleted copy from being removed', async () => {
+  const { local, active, vault } = await activeHsm('pinned');
+  const alice: Session = { ...ALICE, objects: new Map() };
+  active.hsm.parts.sessions.add(alice);
+  const operations = { ...keyOperations(active), ...objectOperations(active, new RsaGenerator(() => false)) };
+  const template = templateOf({ VALUE_LEN: 32, EXTRACTABLE: true });
+  const { handle } = await operations.generateSecret({ mechanism: CKM.AES_KEY_GEN, template }, alice);
+  const copy = await operations.copyObject({ handle, template: templateOf({ TOKEN: true }) }, alice);
+  const made = await operations.wrapKey({ ...copy, wrappingHandle: draftKey(vault), mechanism: 2 }, alice);
+  for (let i = 0; i < MAX_EXPORTS_OF_USER; i += 1) vault.draft('export', `${handle}/${i}`, made);
+  assert.equal(active.receipts.removable().size, 0);
+  await operations.deleteKey(copy, alice);
+  assert.equal(active.receipts.removable().size, MAX_EXPORTS_OF_USER + 1);
+  local.drop();
+});
+
 test('six users who use up their quotas leave a seventh all of its own', async () => {
   const { local, active, vault } = await activeHsm('shares');
   const operations = keyOperations(active);

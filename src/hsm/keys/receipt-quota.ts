@@ -82,12 +82,15 @@ export class ReceiptQuota {
       );
   }
 
-  /** Returns the ids of the receipts of deleted keys, if their user or the cluster has used half of its quota. */
+  /**
+   * Returns the ids of the receipts of deleted keys, if their user or the cluster has used half of its quota. A session
+   * key does not keep the receipts of its deleted copies, or its user could overdraw the quota for as long as it likes.
+   */
   removable(): ReadonlySet<string> {
     const [{ vault }, half] = [this.#hsm, this.#quota() / 2];
     if (vault.count('export') <= half) return new Set();
     const { ofUser, total } = this.#usage();
-    const present = new Set(this.#keys.all().map(receiptPrefix));
+    const present = new Set(this.#keys.allStored().map(receiptPrefix));
     const isShort = (user: string) => total >= MAX_UNRESERVED_EXPORTS / 2 || (ofUser.get(user) ?? 0) > half;
     return new Set(
       [...vault.entries('export')]
