@@ -20,7 +20,7 @@ test('key-store create reaches HSMs on another port than 2223', async () => {
     const script = `${lockholmFunction}\nlockholm key-store create vault\nlockholm key-store list`;
     const { code, stdout, stderr } = await runShell(script, { cwd: folder.path, env });
     assert.equal(code, 0, stdout + stderr);
-    assert.match(stdout, /vault .*\bCONNECTED/);
+    assert.match(stdout, /vault .*\bCONNECTED +never +-$/m);
   } finally {
     await server.stop();
     await folder.remove();

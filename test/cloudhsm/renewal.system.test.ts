@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { InitializeClusterCommand } from '@aws-sdk/client-cloudhsm-v2';
 import * as kms from '@aws-sdk/client-kms';
-import { readCredentials } from '../clients/environment.ts';
+import { clientEnvironment, readCredentials } from '../clients/environment.ts';
 import { ADMIN, HsmUser, waitFor } from '../support/cloudhsm.ts';
 import { lockholm } from '../support/command-line.ts';
 import { makeCustomerCa } from '../support/customer-ca.ts';
@@ -54,6 +54,11 @@ const shownStore = () =>
 const decrypt = () => withKms((client) => client.send(new kms.DecryptCommand({ CiphertextBlob: blob })));
 const decrypts = () => waitFor('Decrypt', () => decrypt().catch(() => undefined));
 const status = async () => (await lockholm(['status', '--data', server.data])).stdout;
+async function listStores(): Promise<string> {
+  const { code, stdout, stderr } = await lockholm(['key-store', 'list'], { env: clientEnvironment(server) });
+  assert.equal(code, 0, stderr);
+  return stdout;
+}
 
 before(async () => {
   folder = await mkdtemp(join(tmpdir(), 'lockholm-renewal-'));
@@ -122,12 +127,23 @@ test('an HSM takes a certificate only from an administrator, and only for its ow
     });
 });
 
-test('status shows the date of the certificate long before it expires', async () => {
+test('status, hsm info and key-store list show the date of the certificate long before it expires', async () => {
   const { Certificates } = await user.reaches(cluster, ({ State }) => State === 'ACTIVE');
   const dates = [Certificates?.ClusterCertificate ?? '', user.ca.certificate].map((pem) =>
     Date.parse(new X509Certificate(pem).validTo),
   );
-  assert.ok((await status()).includes(`certificate until ${new Date(Math.min(...dates)).toISOString()}`));
+  const date = new Date(Math.min(...dates)).toISOString();
+  assert.ok((await status()).includes(`certificate until ${date}`));
+  assert.match(await listStores(), new RegExp(`CONNECTED +${date} +-$`, 'm'));
+  const info = () => succeeds('info', '--cluster-id', cluster, '--trust-anchor', 'ca.crt');
+  assert.match(await info(), new RegExp(`^expires +${date}$`, 'm'));
+
+  const certificate = user.ca.sign(csr, undefined, 86_400_000);
+  const admin = await user.login(cluster, hsms[0] ?? '');
+  await admin.call('renewCertificate', { certificate, trustAnchor: user.ca.certificate });
+  await user.reaches(cluster, (shown) => shown.Certificates?.ClusterCertificate === certificate);
+  for (const shown of [await info(), await listStores()])
+    assert.match(shown, /expires within 90 days: lockholm hsm certificate renew --cluster-id cluster-/);
 });
 
 test('while the certificate is expired, every state says so', async () => {
@@ -141,6 +157,7 @@ test('while the certificate is expired, every state says so', async () => {
   for (const { State, StateMessage = '' } of shown.Hsms ?? [])
     assert.match(`${State} ${StateMessage}`, /^DEGRADED .* expired at .* lockholm hsm certificate renew$/);
   assert.equal((await shownStore())?.ConnectionState, 'FAILED');
+  assert.match(await listStores(), /FAILED .* has expired: lockholm hsm certificate renew/);
   await waitFor('the refusal', () =>
     decrypt().then(
       () => false,
@@ -161,6 +178,7 @@ test('after the expiry and a restart, the tenant unlocks and renews, but only un
   server = await startServer({ data: server.data });
   user = Object.assign(new HsmUser(server, user.ca), { unlockCode: user.unlockCode });
   for (const id of hsms) await user.hsmReaches(cluster, id, 'DEGRADED', /Locked/);
+  assert.match(await listStores(), /2 of 2 HSMs locked: lockholm hsm unlock --cluster-id .* has expired/);
   const named = ['--cluster-id', cluster, '--trust-anchor', 'ca.crt'];
   const unlock = ['unlock', '--unlock-code-file', 'code.txt'];
   assert.match((await hsm([...unlock, ...named], 'stranger')).stderr, /not pinned here\. Nothing was sent/);

@@ -1,12 +1,13 @@
 import type { Command } from 'commander';
 import { addressText } from '../../hsm/client/address.ts';
 import { HsmConnection } from '../../hsm/client/connection.ts';
-import { identityFingerprint, NOT_VALID_NOW } from '../../hsm/protocol/chain.ts';
+import { expiryOf, identityFingerprint, NOT_VALID_NOW } from '../../hsm/protocol/chain.ts';
 import { HsmError } from '../../hsm/protocol/errors.ts';
 import { hsmStates, modes } from '../../hsm/protocol/values.ts';
 import { Failure } from '../failure.ts';
 import { print, printFacts } from '../output.ts';
 import { type Answer, setAnswerAction } from './answer.ts';
+import { expiryText, expiryWarning } from './certificate/expiry.ts';
 import { connectToHsm } from './connect.ts';
 import { addHsmOptions, readAnchor, type Selection, type Target, targetsOf } from './selection.ts';
 import { fetchUnverifiedIdentity } from './unverified-identity.ts';
@@ -30,6 +31,8 @@ interface Found {
   readonly identity: string;
   /** The fingerprint of the key that issued its certificate; absent unless it is proven. */
   readonly clusterKey?: string | undefined;
+  /** When the certificate of the cluster or of its CA expires, in ms since the epoch; absent if it showed none. */
+  readonly expires?: number | undefined;
   readonly proven: boolean;
   readonly reason: string;
 }
@@ -44,10 +47,11 @@ async function info(selection: Selection): Promise<Answer> {
 
 const UNREACHABLE = 'unreachable';
 
-const dataOf = ({ hsmId, clusterId, clusterKey, ...rest }: Found) => ({
+const dataOf = ({ hsmId, clusterId, clusterKey, expires, ...rest }: Found) => ({
   'hsm-id': hsmId,
   'cluster-id': clusterId,
   'cluster-key': clusterKey,
+  'certificate-expires': expires === undefined ? undefined : new Date(expires).toISOString(),
   ...rest,
 });
 
@@ -63,8 +67,10 @@ function showAll(hsms: readonly Found[]): void {
         ['mode', hsm.mode],
         ['identity', hsm.identity],
         ['cluster key', hsm.clusterKey ?? ''],
+        ['expires', hsm.expires === undefined ? '' : expiryText(hsm.expires)],
         ['proven', hsm.proven ? 'yes, by the trust anchor' : 'NO: these details could be forged'],
         ['reason', hsm.reason],
+        ['WARNING', expiryWarning(hsm.expires ?? Infinity, hsm.clusterId) ?? ''],
       ].filter(([, value]) => value !== '') as [string, string][],
     );
   }
@@ -74,7 +80,7 @@ async function readHsmInfo(target: Target, selection: Selection): Promise<Found>
   const address = addressText(target.address);
   try {
     const { connection } = await connectToHsm(target, selection, true);
-    return await describeHsm(connection, address, true);
+    return await describeHsm(connection, address, selection, true);
   } catch (error) {
     const why = error instanceof Failure ? error.cause : error;
     if (!(why instanceof HsmError)) throw error;
@@ -94,15 +100,15 @@ const unreachable = (address: string, { message: reason }: HsmError): Found => (
 });
 
 /** Describes a peer that failed authentication: an HSM that is waiting to join or has expired, or an impostor. */
-async function unproven({ address }: Target, { trustAnchor }: Selection, why: HsmError): Promise<Found> {
+async function unproven({ address }: Target, selection: Selection, why: HsmError): Promise<Found> {
   const where = addressText(address);
   try {
     // The chain of an expired HSM has the cluster key, which its renewal needs. Only `info` is sent.
     const trust =
       why.message === NOT_VALID_NOW
-        ? { anchor: await readAnchor(trustAnchor), allowLocked: true, allowExpired: true }
+        ? { anchor: await readAnchor(selection.trustAnchor), allowLocked: true, allowExpired: true }
         : { identity: identityFingerprint(await fetchUnverifiedIdentity(address)) };
-    const found = await describeHsm(await HsmConnection.connect({ address, trust }), where, false);
+    const found = await describeHsm(await HsmConnection.connect({ address, trust }), where, selection, false);
     return { ...found, reason: found.reason || why.message };
   } catch (error) {
     if (!(error instanceof HsmError)) throw error;
@@ -111,9 +117,15 @@ async function unproven({ address }: Target, { trustAnchor }: Selection, why: Hs
   }
 }
 
-async function describeHsm(connection: HsmConnection, address: string, proven: boolean): Promise<Found> {
+async function describeHsm(
+  connection: HsmConnection,
+  address: string,
+  { trustAnchor }: Selection,
+  proven: boolean,
+): Promise<Found> {
   try {
     const { hsmId, clusterId, state, mode, identity, reason } = await connection.call('info', {});
+    const { clusterCertificate: certificate } = connection.peer;
     return {
       hsmId,
       clusterId,
@@ -122,6 +134,10 @@ async function describeHsm(connection: HsmConnection, address: string, proven: b
       mode: modes[mode] ?? 'not known',
       identity: identityFingerprint(identity),
       clusterKey: connection.peer.clusterKeys[0],
+      expires:
+        certificate === ''
+          ? undefined
+          : expiryOf({ certificate, trustAnchor: await readAnchor(trustAnchor) }),
       proven,
       reason,
     };

@@ -1,7 +1,12 @@
 import type { Command } from 'commander';
+import * as cloudhsm from '../../core/shapes/cloudhsmv2.ts';
+import type { CustomKeyStoresListEntry as Store } from '../../core/shapes/kms.ts';
+import { UNLOCK_COMMAND } from '../../hsm/client/address.ts';
+import { expiryOf } from '../../hsm/protocol/chain.ts';
 import { ApiClient } from '../api-client.ts';
-import { print, printJson, printTable } from '../output.ts';
-import { addTaskOptions, type TaskOptions } from '../task.ts';
+import { expiryText, expiryWarning } from '../hsm/certificate/expiry.ts';
+import { print, printJson, printNotice, printTable } from '../output.ts';
+import { addTaskOptions, allPages, ignoreError, type TaskOptions } from '../task.ts';
 import { listStores } from './store.ts';
 
 export function registerList(keyStore: Command): void {
@@ -11,17 +16,49 @@ export function registerList(keyStore: Command): void {
     const stores = await listStores(api);
     if (options.json) return printJson({ CustomKeyStores: stores });
     if (stores.length === 0) return print(`There is no key store in ${api.region}.`);
+    const clusters = await clustersOf(api, stores);
     printTable(
-      ['NAME', 'ID', 'CLUSTER OR PROXY', 'STATE', 'PROBLEM'],
-      stores.map((store) =>
-        [
+      ['NAME', 'ID', 'CLUSTER OR PROXY', 'STATE', 'CERTIFICATE EXPIRES', 'PROBLEM'],
+      stores.map((store) => {
+        const cluster = clusters.find(({ ClusterId }) => ClusterId === store.CloudHsmClusterId);
+        const expires = expiryOfStore(store, cluster);
+        return [
           store.CustomKeyStoreName,
           store.CustomKeyStoreId,
           store.CloudHsmClusterId ?? store.XksProxyConfiguration?.UriEndpoint,
           store.ConnectionState,
-          store.ConnectionErrorCode,
-        ].map((cell) => cell ?? '-'),
-      ),
+          expires === undefined ? undefined : expiryText(expires),
+          [store.ConnectionErrorCode, ...(cluster ? problemsOf(cluster, expires) : [])]
+            .filter(Boolean)
+            .join('; '),
+        ].map((cell) => cell || '-');
+      }),
     );
   });
+}
+
+/** KMS reports a store as CONNECTED while its HSMs are locked, and has no code for an expiry. The cluster shows both. */
+async function clustersOf(api: ApiClient, stores: readonly Store[]): Promise<readonly cloudhsm.Cluster[]> {
+  if (stores.every(({ CloudHsmClusterId }) => CloudHsmClusterId === undefined)) return [];
+  const clusters = await allPages(async (NextToken) => {
+    const page = await api.call(cloudhsm, 'DescribeClusters', NextToken ? { NextToken } : {});
+    return [page.Clusters, page.NextToken];
+  }).catch(ignoreError('AccessDeniedException'));
+  if (clusters === undefined)
+    printNotice('Without cloudhsm:DescribeClusters, locked HSMs and expiring certificates are not shown.');
+  return clusters ?? [];
+}
+
+function expiryOfStore({ TrustAnchorCertificate: trustAnchor }: Store, cluster?: cloudhsm.Cluster) {
+  const certificate = cluster?.Certificates?.ClusterCertificate;
+  return certificate && trustAnchor ? expiryOf({ certificate, trustAnchor }) : undefined;
+}
+
+function problemsOf({ ClusterId = '', Hsms = [], StateMessage }: cloudhsm.Cluster, expires = Infinity) {
+  const { length: locked } = Hsms.filter((hsm) => hsm.StateMessage?.includes(UNLOCK_COMMAND));
+  return [
+    locked > 0 && `${locked} of ${Hsms.length} HSMs locked: ${UNLOCK_COMMAND} --cluster-id ${ClusterId}`,
+    locked === 0 && expires > Date.now() && StateMessage,
+    expiryWarning(expires, ClusterId),
+  ];
 }

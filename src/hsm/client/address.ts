@@ -8,9 +8,11 @@ export const CLOUDHSM_PORT = 2223;
 export const addressText = ({ host, port }: HsmAddress): string =>
   host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 
+export const UNLOCK_COMMAND = 'lockholm hsm unlock';
+
 /** The command that unlocks HSMs. It asks for the unlock code. */
 export const unlockCommand = (addresses: readonly HsmAddress[]): string =>
-  ['lockholm hsm unlock', ...addresses.map((address) => `--hsm ${addressText(address)}`)].join(' ');
+  [UNLOCK_COMMAND, ...addresses.map((address) => `--hsm ${addressText(address)}`)].join(' ');
 
 /** The command that ends the outage of a cluster whose certificate has expired. It needs an administrator's password. */
 export const RENEW_COMMAND = 'lockholm hsm certificate renew';

@@ -48,6 +48,7 @@ export function registerRenew(certificate: Command): void {
         await replaceSavedAnchor(connection.peer.clusterId, former, renewal.trustAnchor);
         lines.push(
           `Give other clients ${options.createCa ?? options.newTrustAnchor} as their trust anchor. ` +
+            'Put it in place of customerCA.crt in the folder of the cluster’s secrets, and in every copy of that folder. ' +
             'Keep the former one for earlier receipts and backups.',
         );
       }

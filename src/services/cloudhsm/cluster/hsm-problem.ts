@@ -1,5 +1,5 @@
 /** Why an HSM cannot be used, and what to do: the StateMessage of the API, at most 300 characters. */
-import { RENEW_COMMAND } from '../../../hsm/client/address.ts';
+import { RENEW_COMMAND, UNLOCK_COMMAND } from '../../../hsm/client/address.ts';
 import type { HsmState } from '../../../hsm/protocol/values.ts';
 import type { HsmHosts } from '../../../hsm-host/hosts.ts';
 import type { ClusterRecord, HsmRecord } from '../cluster.ts';
@@ -21,7 +21,7 @@ const advice: Readonly<Record<HsmState, Advice>> = {
     `from the newest backup. To approve it: lockholm hsm member approve ${id} --joining ${address}`,
   restoring: () => 'The backup is being restored.',
   locked: (_hsm, _reason, address) =>
-    `Locked: its keys are encrypted until it gets the unlock code: lockholm hsm unlock --hsm ${address}`,
+    `Locked: its keys are encrypted until it gets the unlock code: ${UNLOCK_COMMAND} --hsm ${address}`,
   behind: () => 'Receiving the latest changes from the other HSMs of the cluster.',
   halted: (_hsm, reason) => `Halted: ${reason}`,
   zeroized: () => 'Zeroized: its keys are erased. Delete it and create another HSM.',
