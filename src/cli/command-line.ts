@@ -30,6 +30,8 @@ export function withTarget(line: string, target: Target): string {
     line.replace(name, (words) => [words, ...serverFlags(flags).map(quoteForShell)].join(' '));
   if (API_COMMAND.test(line)) return insert(API_COMMAND, target);
   if (!OPERATOR_COMMAND.test(line)) return insert(AWS_COMMAND, remote);
+  // These commands log in to the HSMs as the tenant's users, which the operator cannot do.
+  if (line.startsWith('lockholm hsm ')) return data === undefined ? line : insert(/.+/, { data });
   if (remote.profile || remote.endpointUrl) return `Ask the operator to run: ${line}`;
   return data === undefined || line.startsWith('lockholm custody declare')
     ? line

@@ -12,6 +12,8 @@ test('a printed command gets those flags of the current one that it accepts', ()
     ],
     ['aws kms revoke-grant', { ...operator, ...tenant }, "aws kms revoke-grant --profile 'a $&'"],
     ['lockholm storage erase', tenant, 'Ask the operator to run: lockholm storage erase'],
+    ['lockholm hsm key list --user NAME', tenant],
+    ['lockholm hsm key list', operator, 'lockholm hsm key list --data /srv/data'],
     ['lockholm reload', operator, 'lockholm reload --data /srv/data'],
     ['lockholm custody declare --seal KEEPER', operator],
     ['Move the seal.', tenant],

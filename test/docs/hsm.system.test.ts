@@ -13,6 +13,20 @@ await requirePrograms('python-clients', 'bash', 'openssl');
 
 /** "On the server's machine `--cluster-id` finds them all." */
 const LOOKED_UP = '(unset LOCKHOLM_HSM; lockholm hsm info --cluster-id "$CLUSTER" | sed "s/^/found: /")';
+/** These commands follow the prose under "Back up a key that never comes back readable". */
+const TRUSTED_WRAP = `
+wrap() { lockholm hsm key wrap aes-zero-pad --payload-filter "attr.label=$1" --wrapping-filter "attr.label=$2" --path "$1.$2"; }
+trust() {
+  lockholm hsm key set-attribute --filter "attr.label=$1" --name trusted --value true --user admin --password-file admin-password.txt
+}
+wrap ledger envelope || wrap ledger-restored safe || lockholm hsm key list --filter attr.label=safe
+lockholm hsm key generate-symmetric aes --label again --usage wrap --unwrap-template extractable=true wrap-with-trusted=true
+trust again
+wrap ledger again
+lockholm hsm key unwrap aes-zero-pad --wrapping-filter attr.label=again --path ledger.again --label back
+wrap back safe
+lockholm hsm key generate-symmetric aes --label leaky --usage wrap --unwrap-template extractable=true
+trust leaky`;
 /** The page about exports begins with a cluster of one HSM, which no key store uses. */
 const ONE_HSM = `
 aws kms disconnect-custom-key-store --custom-key-store-id "$STORE"
@@ -35,6 +49,7 @@ before(async () => {
     lockholmFunction,
     ...shellBlocks('docs/use/hsm.md'),
     LOOKED_UP,
+    TRUSTED_WRAP,
     `echo '${NEXT_PAGE}'`,
     ...longWay('docs/use/custom-key-store.md'),
     ONE_HSM,
@@ -69,6 +84,16 @@ test('a cluster is made, activated and used as the page says', async () => {
   assert.match(shown, /entries, 1 to \d+, follow each other and are signed by the HSM/);
   assert.match(await readFile(join(folder, 'unlock-code.txt'), 'utf8'), /^(?:\w{4}-){6}\w{4}\n$/);
   assert.match(await readFile(join(folder, 'shown.txt'), 'utf8'), /1 s:CN = cluster-\w+/);
+});
+
+test('the commands guide a backup under a trusted key', () => {
+  const [shown = ''] = pages;
+  assert.match(errors, /To mark the wrapping key: lockholm hsm key set-attribute .* --name trusted/);
+  assert.match(errors, /not extractable\. The unwrap template of/);
+  assert.match(errors, /^Its unwrap template: .*extractable=false/m);
+  assert.equal([...errors.matchAll(/each of its users can read/g)].length, 1, 'only leaky draws a warning');
+  assert.match(shown, / safe +wrap,trusted /);
+  assert.match(shown, /Wrapped into back\.safe/);
 });
 
 test('a key store is made, used, disconnected and connected as the page says', async () => {

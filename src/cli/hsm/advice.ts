@@ -2,7 +2,12 @@
 
 import { RENEW_COMMAND } from '../../hsm/client/address.ts';
 import { EXPIRED_AND_UNKNOWN, IS_LOCKED, NOT_PINNED, NOT_VALID_NOW } from '../../hsm/protocol/chain.ts';
-import { HsmError, type HsmErrorCode } from '../../hsm/protocol/errors.ts';
+import {
+  HsmError,
+  type HsmErrorCode,
+  NEEDS_TRUSTED_KEY,
+  UNWRAPPED_TO_STAY,
+} from '../../hsm/protocol/errors.ts';
 import type { HsmState } from '../../hsm/protocol/values.ts';
 import { Failure } from '../failure.ts';
 import { quoteForShell } from '../output.ts';
@@ -83,6 +88,13 @@ function nextStep({ code, message }: HsmError): string | undefined {
     return (
       'Nothing was sent to it. Pass --cluster-key: the fingerprint that activation printed, ' +
       'or that lockholm hsm info shows on the machine of the HSM.'
+    );
+  if (message === NEEDS_TRUSTED_KEY)
+    return 'To mark the wrapping key: lockholm hsm key set-attribute --filter attr.label=LABEL --name trusted --value true --user admin';
+  if (message === UNWRAPPED_TO_STAY)
+    return (
+      'The unwrap template of the key that unwrapped it decides that, and by default says extractable=false: ' +
+      'lockholm hsm key list --verbose. Keep the wrapped copy as its backup.'
     );
   // A locked HSM cannot prove its identity, so a client that would send secrets stops here.
   return code === 'untrusted' && message === IS_LOCKED ? byState.locked : byCode[code];

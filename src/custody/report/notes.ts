@@ -23,7 +23,7 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
   ...(found.kind === 'hsm-cluster'
     ? [
         'This is about all keys in its HSMs that are not on record as having left them. Each key that left, or was brought in, is judged separately, together with its copies.',
-        'Among them, a key that was generated as not extractable never leaves (never-leaves). The owner of any other can export it. To see which is which: lockholm hsm key list',
+        'Among them, a key that was generated as not extractable never leaves (never-leaves). The owner of any other can export it. To see which is which, as a crypto user: lockholm hsm key list --user NAME',
         'It is not about session keys that applications import, unwrap, derive or create as readable, and may omit those that they wrap: the HSMs keep no complete record of those.',
       ]
     : []),

@@ -11,7 +11,7 @@ import { permit } from '../objects/rules.ts';
 import { type Hsm, valueAt } from '../operations/operation.ts';
 import type { Opcode } from '../protocol/audit.ts';
 import { identityFingerprint } from '../protocol/chain.ts';
-import { HsmError, membersDown } from '../protocol/errors.ts';
+import { HsmError, membersDown, NEEDS_TRUSTED_KEY, UNWRAPPED_TO_STAY } from '../protocol/errors.ts';
 import type { Mechanism } from '../protocol/mechanisms.ts';
 import type { ExportStatement } from '../protocol/receipts.ts';
 import { keyOrigins, keyUsages } from '../protocol/values.ts';
@@ -97,14 +97,15 @@ export async function wrap(
 ) {
   const object = parts.keys.owned(handle, session);
   if (!hasSecret(object)) throw new HsmError('not-wrappable', 'only secret and private keys are wrapped');
-  if (!object.extractable) throw new HsmError('not-extractable', 'the key never leaves the HSMs');
+  if (!object.extractable)
+    throw new HsmError(
+      'not-extractable',
+      keyOrigins[object.origin] === 'unwrapped' ? UNWRAPPED_TO_STAY : 'the key never leaves the HSMs',
+    );
   const wrapping = parts.keys.visible(wrappingHandle, session);
   const permitted = permit(wrapping, 'WRAP', mechanism);
   if (isSet(object.attributes, 'WRAP_WITH_TRUSTED') && !isSet(wrapping.attributes, 'TRUSTED'))
-    throw new HsmError(
-      'not-wrappable',
-      'the key leaves only under a key that an administrator has marked as trusted',
-    );
+    throw new HsmError('not-wrappable', NEEDS_TRUSTED_KEY);
   if (!matches(object.attributes, toTemplate(nested(wrapping.attributes, 'WRAP_TEMPLATE'))))
     throw new HsmError('not-wrappable', 'the key does not match CKA_WRAP_TEMPLATE of the wrapping key');
   const cipher = cipherFor(permitted, mechanism, 'WRAP');

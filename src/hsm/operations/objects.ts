@@ -10,6 +10,7 @@ import {
   isSame,
   isSet,
   matches,
+  nested,
   numberOf,
   parseTemplate,
   required,
@@ -185,7 +186,11 @@ export function objectOperations(parts: Hsm, rsa: RsaGenerator): Operations<Name
         user,
         marked.map((each) => [each, attributesOf({ TRUSTED: trusted })]),
       );
-      return { handle: object.handle };
+      // An administrator cannot read keys, but has to know how the wrapped ones can come back.
+      const unwrapTemplates = unwrapping.map((each) =>
+        toTemplate(nested(each.attributes, 'UNWRAP_TEMPLATE')),
+      );
+      return { handle: object.handle, unwrapTemplates };
     },
   };
 }

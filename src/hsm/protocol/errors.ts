@@ -131,3 +131,8 @@ export const membersDown = (unreachableMembers: readonly string[]): HsmError =>
     'members-down',
     `these members of the cluster cannot be reached: ${unreachableMembers.join(', ')}`,
   );
+
+/** The command line recognises these refusals of a wrap, and adds advice. */
+export const NEEDS_TRUSTED_KEY =
+  'the key leaves only under a key that an administrator has marked as trusted';
+export const UNWRAPPED_TO_STAY = 'the key was unwrapped, and is not extractable';

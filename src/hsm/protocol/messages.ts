@@ -293,8 +293,17 @@ export const messages = {
   setAttributes: define(75, 'crypto-user', 'active', struct({ ...handle, template }), empty),
   /** C_CopyObject, for the owner. The copy has the same lineage. */
   copyObject: define(76, 'crypto-user', 'active', struct({ ...handle, template }), struct(handle)),
-  /** Sets CKA_TRUSTED of the only stored key that matches `template` and, unless it is empty, `handle`. */
-  trustKey: define(77, 'admin', 'active', struct({ ...handle, template, trusted: flag }), struct(handle)),
+  /**
+   * Sets CKA_TRUSTED of the only stored key that matches `template` and, unless it is empty, `handle`. If `trusted`, the
+   * reply has CKA_UNWRAP_TEMPLATE of the key or its private half, unless that is not in the HSMs.
+   */
+  trustKey: define(
+    77,
+    'admin',
+    'active',
+    struct({ ...handle, template, trusted: flag }),
+    struct({ ...handle, unwrapTemplates: list(template) }),
+  ),
   /** For C_CloseSession: removes session objects, even if they are not destroyable. Other handles are ignored. */
   dropObjects: define(78, 'crypto-user', 'active', struct({ handles: list(text) }), empty),
   /**

@@ -111,6 +111,12 @@ export const showTemplates = (attributes: Template) =>
     }),
   );
 
+/** Returns a text such as `sensitive=true extractable=false`. */
+export const templateText = (shown: ReturnType<typeof showAttributes>): string =>
+  Object.entries(shown)
+    .map((each) => each.join('='))
+    .join(' ');
+
 function showValue(name: AttributeName, value: Buffer): string | number | boolean {
   const kind = attributeKind(CKA[name]);
   if (kind === 'flag') return value[0] === 1;

@@ -12,7 +12,7 @@ import {
 import type { FieldType } from '../../../wire/codec.ts';
 import { printFacts, printTable } from '../../output.ts';
 import type { Answer } from '../answer.ts';
-import { showAttributes, showTemplates } from './attributes.ts';
+import { showAttributes, showTemplates, templateText } from './attributes.ts';
 
 export type KeyInfo = FieldType<typeof messages.describeKey.reply>['key'] & {
   readonly attributes: ReturnType<typeof showAttributes>;
@@ -95,7 +95,7 @@ export const printKeys = (keys: readonly KeyInfo[]): void =>
     keys.map((key) => [
       keyReference(key.handle),
       key.label,
-      usageOf(key),
+      key.attributes.trusted ? `${usageOf(key)},trusted` : usageOf(key),
       key.owner,
       key.sharedWith.join(',') || '-',
       exportStatus(key),
@@ -119,20 +119,15 @@ export function printKey(key: KeyInfo): void {
     ['check value', Buffer.from(key.checkValue).toString('hex')],
     ['leaves', exportStatus(key)],
     ['protection', protectionOf(key)],
+    ...['trusted', 'wrap-with-trusted'].flatMap((name) =>
+      key.attributes[name] ? [[name, 'true'] as const] : [],
+    ),
     ...(key.protection !== 'never-leaves' &&
     usageOf(key) !== 'public' &&
     Object.keys(key.templates).length > 0
       ? [['note', 'a wrapped copy of this key does not keep its templates'] as const]
       : []),
-    ...Object.entries(key.templates).map(
-      ([name, imposed]) =>
-        [
-          name,
-          Object.entries(imposed)
-            .map((each) => each.join('='))
-            .join(' '),
-        ] as const,
-    ),
+    ...Object.entries(key.templates).map(([name, imposed]) => [name, templateText(imposed)] as const),
     ['uses', `${key.uses} on this HSM`],
   ]);
 }

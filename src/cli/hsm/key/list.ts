@@ -19,6 +19,10 @@ that they unwrap or derive, may come back weaker: ${references.join(' ')}
 See "Rules of earlier versions" in docs/use/hsm.md.
 `;
 
+const LEAVES_HELP = `
+LEAVES is "may" for an extractable key, and "never" for one that was generated as not extractable.
+It is "no" for a key that cannot leave now, but came from outside or was extractable before.`;
+
 export function registerList(key: Command): void {
   const command = key
     .command('list')
@@ -28,7 +32,8 @@ export function registerList(key: Command): void {
     .addOption(filterOption('--filter', 'only these keys'))
     .option('--max-items <count>', 'list at most so many (default: all)', parseCount)
     .option('--starting-token <token>', 'the next_token of the previous page', parseCount)
-    .option('--verbose', 'show all attributes of each key');
+    .option('--verbose', 'show all attributes of each key')
+    .addHelpText('after', LEAVES_HELP);
   setAnswerAction(addLoginOptions(command), async (options: Options) => {
     const all = await withUserSession(options, ({ connection }) => findKeys(connection, options.filter));
     const { startingToken: start = 0, maxItems = all.length } = options;

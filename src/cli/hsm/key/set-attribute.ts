@@ -1,9 +1,10 @@
 import { type Command, InvalidArgumentError } from 'commander';
-import { type AttributeValues, templateOf } from '../../../hsm/protocol/attributes.ts';
+import { type AttributeValues, type Template, templateOf } from '../../../hsm/protocol/attributes.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
+import { printNotice } from '../../output.ts';
 import { setAnswerAction } from '../answer.ts';
 import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
-import { parseAttribute } from './attributes.ts';
+import { parseAttribute, showAttributes, templateText } from './attributes.ts';
 import { keyReference } from './describe.ts';
 import { filterOption, findOne, type KeyFilter } from './key-filter.ts';
 
@@ -26,7 +27,10 @@ export function registerSetAttribute(key: Command): void {
     const handle = await withUserSession(options, async ({ connection }) => {
       if (name === 'trusted') {
         const selected = { handle: filter.handle ?? '', template: templateOf(filter.attributes ?? {}) };
-        return (await connection.call('trustKey', { ...selected, trusted: values.TRUSTED === true })).handle;
+        const trusted = values.TRUSTED === true;
+        const marked = await connection.call('trustKey', { ...selected, trusted });
+        if (trusted) printNotice(trustNotice(marked.unwrapTemplates));
+        return marked.handle;
       }
       const found = await findOne(connection, filter);
       await connection.call('setAttributes', { handle: found.handle, template: templateOf(values) });
@@ -37,6 +41,18 @@ export function registerSetAttribute(key: Command): void {
       text: `${keyReference(handle)} now has ${name}=${value}.`,
     };
   });
+}
+
+/** Says how keys come back from under a trusted key. Its unwrap template is missing if the private half is elsewhere. */
+function trustNotice([template]: readonly Template[]): string {
+  const undo = 'To undo this, run the command again with --value false.';
+  if (template === undefined)
+    return `WARNING: Its private half is not in the HSMs. The holder of that can read every key that is wrapped under it. ${undo}`;
+  const imposed = showAttributes(template);
+  const shown = `Its unwrap template: ${templateText(imposed) || 'none'}`;
+  return imposed.extractable === false || imposed['wrap-with-trusted'] === true
+    ? shown
+    : `${shown}\nWARNING: Without extractable=false or wrap-with-trusted=true there, each of its users can read every key that is wrapped under it. ${undo}`;
 }
 
 function parse({ name, value }: Options): AttributeValues {
