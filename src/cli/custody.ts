@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { registerAsk } from './custody/ask.ts';
+import { registerCompare } from './custody/compare.ts';
 import { registerDeclare } from './custody/declare.ts';
 import { registerExplain } from './custody/explain.ts';
 import { registerLaw } from './custody/law.ts';
@@ -11,6 +12,7 @@ export function registerCustody(program: Command): void {
   const custody = program
     .command('custody')
     .description('who could read what a key protects, by which path, and what would stop them');
+  registerCompare(custody);
   registerAsk(custody);
   registerReport(custody);
   registerVerify(custody);

@@ -17,8 +17,23 @@ export interface Actor {
 /** The placeholder law of parties for whom none is declared. */
 export const UNDECLARED_LAW = 'undeclared law';
 
+const AUTHORITY = 'authority:';
+
+/** Returns the government under a law: an actor made up of all the parties that it can order, including yours. */
+export const governmentUnder = ({ world, parties }: Judged, law: string): Actor => ({
+  id: AUTHORITY + law,
+  kind: 'authority',
+  parties: partiesUnderLaw(world, law).filter((party) => !parties.isSupposed(party)),
+  isOperators: false,
+});
+
+/** Returns the law in the id of a government, or undefined for any other id. */
+export const lawOfGovernment = (id: string): string | undefined =>
+  id.startsWith(AUTHORITY) ? id.slice(AUTHORITY.length) : undefined;
+
 /** Returns the operator as a whole, then each party, then the authorities. Actors without parties are omitted. */
-export function actorsOf({ world, parties, everybody }: Judged): readonly Actor[] {
+export function actorsOf(judged: Judged): readonly Actor[] {
+  const { world, parties, everybody } = judged;
   const named = everybody.filter((party) => party !== UNKNOWN_PARTY);
   const operators = named.filter((party) => parties.owner(party) === OPERATOR);
   const order: readonly string[] = partyKinds;
@@ -33,15 +48,9 @@ export function actorsOf({ world, parties, everybody }: Judged): readonly Actor[
       }),
     )
     .sort((a, b) => rank(a.kind) - rank(b.kind));
-  const under = (law: string): Actor => ({
-    id: `authority:${law}`,
-    kind: 'authority',
-    parties: partiesUnderLaw(world, law).filter((party) => !parties.isSupposed(party)),
-    isOperators: false,
-  });
   return [
     { id: 'operator-as-one', kind: 'operator-as-one', parties: operators, isOperators: true },
     ...single,
-    ...[...declaredLaws(world), UNDECLARED_LAW].map(under),
+    ...[...declaredLaws(world), UNDECLARED_LAW].map((law) => governmentUnder(judged, law)),
   ].filter((actor) => actor.parties.length > 0);
 }

@@ -4,11 +4,13 @@ import { randomUUID } from 'node:crypto';
 import { validationError } from '../core/errors.ts';
 import type { Path } from '../core/shapes/lockholm.ts';
 import type { CustodyApi } from '../services/lockholm/index.ts';
+import { declaredSetUp, withSetUp } from './api-set-up.ts';
+import { compareEncryption, toApiRating } from './compare.ts';
 import { TooManyWays } from './evaluate/fixpoint.ts';
-import type { ReportTree } from './report/checkpoint.ts';
 import { SubjectError } from './report/found-subject.ts';
 import { packReport } from './report/packed.ts';
-import type { ExplainedPath, Reporter } from './report/reporter.ts';
+import type { ReporterParts } from './report/parts.ts';
+import { type ExplainedPath, Reporter } from './report/reporter.ts';
 import { signPage } from './report/signed.ts';
 
 /** Subjects per page. Equivalent subjects of a page are evaluated only once. */
@@ -16,29 +18,43 @@ export const PAGE = 200;
 /** Each cursor of a report is unique, so that a signed page continues only the one that it was requested after. */
 const CURSOR_NONCE = /^[0-9a-f-]{36}:/;
 
-export type SharedApi = Pick<CustodyApi, 'AskCustody' | 'ExplainCustody' | 'ReportCustody'>;
+export type SharedApi = Pick<
+  CustodyApi,
+  'AskCustody' | 'CompareEncryption' | 'ExplainCustody' | 'ReportCustody'
+>;
 
-/** `account` is the tenant whose view the reporter has, or undefined for the operator. */
-export function custodyApi(reporter: Reporter, tree: ReportTree, account?: string): SharedApi {
-  const asked = (isStopped: boolean) => (isStopped ? reporter.whenStopped() : reporter);
+/** `sources` are the view of a tenant, or those of the operator. */
+export function custodyApi(sources: ReporterParts, reporter: Reporter): SharedApi {
+  const { tree, viewer: account } = sources;
+  const asked = (isStopped: boolean, given = reporter) => (isStopped ? given.whenStopped() : given);
   return {
-    async AskCustody({ Who, Subject, Stopped = false, WhatIf = [], WithDiagrams = false }) {
-      const found = await asked(Stopped).supposing(WhatIf).ask(Who, Subject).catch(refuseUnknown);
-      const isHypothetical = WhatIf.length > 0;
+    async AskCustody({ Who, Subject, Stopped = false, WhatIf = [], SetUp, WithDiagrams = false }) {
+      const given = SetUp && new Reporter(await withSetUp(sources, SetUp));
+      const found = await asked(Stopped, given).supposing(WhatIf).ask(Who, Subject).catch(refuseUnknown);
       return {
         Subject: found.subject,
         Actor: found.actor,
         Stopped,
-        Ability: found.ability,
-        Answer: isHypothetical ? `Hypothetically: ${found.answer}` : found.answer,
+        ...toApiRating(found),
         Because: found.because,
         Noticed: found.noticed,
-        Stops: found.stops,
+        Next: found.next,
+        After: found.after && toApiRating(found.after),
+        Way: found.way,
         Steps: found.steps,
+        Proof: found.proof,
         Notes: found.notes,
-        Supposed: isHypothetical ? found.supposed : undefined,
+        Warnings: found.warnings,
+        Supposed: [...(SetUp ? ['The set-up is another than the declared one.'] : []), ...found.supposed],
         Diagrams: WithDiagrams ? await found.diagrams().catch(refuseUnknown) : undefined,
       };
+    },
+
+    async CompareEncryption({ SetUp }) {
+      const comparison = await compareEncryption(SetUp ? await withSetUp(sources, SetUp) : sources).catch(
+        refuseUnknown,
+      );
+      return { ...comparison, SetUp: await declaredSetUp(sources) };
     },
 
     async ExplainCustody({ Subject, Actor, Question, Stopped = false }) {

@@ -1,7 +1,7 @@
 /** Finds who would notice the least noticeable way of a coalition. Detection is never part of a verdict. */
 import type { NoticedBy } from './answers.ts';
 import { type Coalition, coversAny } from './evaluate/coalition.ts';
-import { OPERATOR } from './facts.ts';
+import { TENANT } from './facts.ts';
 import { goal, type Judged, type Question } from './judge.ts';
 import { type Clause, ruleNumbers } from './rules/clause.ts';
 
@@ -35,13 +35,13 @@ export function createDetection(judged: Judged, clauses: readonly Clause[]): Det
   };
 }
 
-/** Returns the processes on hosts where the operator is neither root nor provider, and so cannot alter their logs. */
+/** Returns the processes on hosts where only your own parties are root or provider, so that nobody else can alter their logs. */
 function independentProcesses({ world, parties }: Judged): ReadonlySet<string> {
-  const operators = [...world.each('root'), ...world.each('provider')]
-    .filter(({ party }) => parties.owner(party) === OPERATOR)
+  const others = [...world.each('root'), ...world.each('provider')]
+    .filter(({ party }) => parties.owner(party) !== TENANT && !parties.isSupposed(party))
     .map(({ host }) => host);
   return new Set(
-    world.each('proc').flatMap(({ process, host }) => (operators.includes(host ?? '') ? [] : [process])),
+    world.each('proc').flatMap(({ process, host }) => (others.includes(host ?? '') ? [] : [process])),
   );
 }
 

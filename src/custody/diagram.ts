@@ -3,23 +3,22 @@
 import type { Diagram, DiagramNode, NodeKind } from '../core/shapes/lockholm.ts';
 import type { Actor } from './actors.ts';
 import type { Change } from './ask/advice.ts';
+import { type Ladder, pathOf, type Standing } from './ask/ladder.ts';
+import { labelOfActor } from './ask/main-parties.ts';
+import { ratingOf } from './ask/rating.ts';
 import { type AccessPath, isCut } from './collect/access-path.ts';
 import { ANYBODY, credentialName } from './collect/names.ts';
-import { explain, prove, type Step } from './explain.ts';
-import { type Judged, type Question, questions } from './judge.ts';
-import { cell } from './report/cell.ts';
-import { actorWords, capitalize, joinWords, partyWords } from './report/party-names.ts';
-import { type Ability, abilityOf } from './report/read-access.ts';
+import { prove, type Step } from './explain.ts';
+import { questions } from './judge.ts';
+import { isYes } from './levels.ts';
+import { capitalize, joinWords, partyWords } from './report/party-names.ts';
 import { type Atom, member } from './rules/clause.ts';
 import { callStep, gainWords, reasonsOf } from './sentences.ts';
-import { verdictsOf } from './table.ts';
 
 export interface Drawing {
-  readonly judged: Judged;
+  readonly ladder: Ladder;
   readonly actor: Actor;
-  /** The question that decides the answer, and that answer. */
-  readonly by: Question;
-  readonly ability: Ability;
+  readonly standing: Standing;
   /** The label of the data. */
   readonly what: string;
   readonly calls: readonly AccessPath[];
@@ -28,13 +27,18 @@ export interface Drawing {
 
 /** Returns the diagram of the deciding question, then those of the other questions that the actor can contribute to. */
 export function diagramsOf(drawing: Drawing): readonly Diagram[] {
-  const { judged, actor, by } = drawing;
-  const verdicts = verdictsOf(judged);
-  return [by, ...questions.filter((each) => each !== by)].flatMap((Question) => {
-    const Ability = Question === by ? drawing.ability : abilityOf(cell(verdicts(actor, Question), actor));
-    if (Question !== by && (Ability === 'no' || Ability === 'not known')) return [];
-    return { Question, Ability, Nodes: new Graph(drawing, Ability).draw(Question) };
-  });
+  const { ladder, standing } = drawing;
+  const actor = ladder.withoutYours(drawing.actor);
+  const others = questions
+    .filter((question) => question !== standing.by)
+    .map((question) => ladder.own(actor, question))
+    .filter(({ level }) => level !== 'no' && level !== 'not-known');
+  return [standing, ...others].map((each) => ({
+    Question: each.by,
+    Level: each.level,
+    Answer: ratingOf(each).answer,
+    Nodes: new Graph({ ...drawing, actor, standing: each }).draw(),
+  }));
 }
 
 const ACTOR = 'actor';
@@ -53,29 +57,29 @@ const atomOf = ({ conclusion }: Step): Atom => conclusion.split(' by opening ')[
 
 class Graph {
   readonly #drawing: Drawing;
-  readonly #ability: Ability;
-  readonly #from: 'now' | 'nextStart';
   readonly #alone: (atom: Atom) => Step | undefined;
   readonly #nodes = new Map<string, DiagramNode>();
   /** Each change is shown at the first step that it removes. */
   readonly #unplaced: Set<Change>;
 
-  constructor(drawing: Drawing, ability: Ability) {
+  constructor(drawing: Drawing) {
     this.#drawing = drawing;
-    this.#ability = ability;
-    this.#from = ability === 'after restart' ? 'nextStart' : 'now';
-    this.#alone = prove(drawing.judged[this.#from].clauses, drawing.actor.parties);
+    this.#alone = prove(drawing.ladder.judged[drawing.standing.from].clauses, drawing.actor.parties);
     this.#unplaced = new Set(drawing.changes);
   }
 
-  draw(question: Question): readonly DiagramNode[] {
-    const { judged, actor, what } = this.#drawing;
-    this.#add({ Id: ACTOR, Kind: 'actor', Label: capitalize(actorWords(actor)), IsReached: true });
-    const paths = explain(judged, actor, question, this.#from);
-    const path = paths.find(({ brings }) => brings !== 'nothing') ?? paths[0];
+  draw(): readonly DiagramNode[] {
+    const { ladder, actor, standing, what } = this.#drawing;
+    this.#add({
+      Id: ACTOR,
+      Kind: 'actor',
+      Label: capitalize(labelOfActor(ladder.judged, actor)),
+      IsReached: true,
+    });
     // The path of another party says nothing about why an answer is not known.
-    const Needs = path && this.#ability !== 'not known' ? this.#visit(path.step) : [];
-    const IsReached = this.#ability === 'yes' || this.#ability === 'after restart';
+    const path = standing.level === 'not-known' ? undefined : pathOf(standing);
+    const Needs = path ? this.#visit(path.step) : [];
+    const IsReached = isYes(standing.level);
     this.#add({ Id: 'data', Kind: 'data', Label: what, Needs, IsReached });
     return [...this.#nodes.values()];
   }
@@ -147,7 +151,7 @@ class Graph {
   /** A change that removes permits is shown at their call instead. */
   #removes({ cuts, after }: Change, step: Step): boolean {
     const [atom, premises] = [atomOf(step), step.because.map(atomOf).join()];
-    const remains = after[this.#from].clauses.some(
+    const remains = after[this.#drawing.standing.from].clauses.some(
       ({ head, body }) => head === atom && body.join() === premises,
     );
     return cuts.length === 0 && !remains;

@@ -98,3 +98,21 @@ export function parseLevel(text: string): Level | undefined {
  */
 export const failsLimit = (level: Level, limit: Level): boolean =>
   level === 'not-known' || compareLevels(level, limit) <= 0;
+
+/** Every answer rests on these assumptions. They are shown once, and not with each answer. */
+export const assumptions: readonly string[] = [
+  'The releases that you install are honest, and the declared set-up is true.',
+  'What was read stays read. No answer covers copies that a client made, or that you handed out.',
+  'A government that breaks in counts as an intruder.',
+  'The answers say what is possible, not what is lawful.',
+];
+
+/** Joins the parts of an answer into one or two paragraphs. `after` is the answer that the next step promises. */
+export function answerParagraphs(
+  [answer, because, noticed]: readonly [string, string, string],
+  next: string,
+  after: string | undefined,
+): readonly string[] {
+  const step = `Next: ${next.charAt(0).toLowerCase()}${next.slice(1)} The answer then becomes "${after}".`;
+  return [`${answer}. ${because} ${noticed}`.trim(), after ? step : next].filter((text) => text !== '');
+}

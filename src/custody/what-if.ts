@@ -5,10 +5,12 @@
 
 import { type AccountId, HOME_REGION } from '../core/ids.ts';
 import type { WhatIf } from '../core/shapes/lockholm.ts';
+import { assumed, withBasis } from './basis.ts';
 import type { Collected } from './collect/collector.ts';
 import type { HsmCluster, HsmFacts } from './collect/hsm-facts.ts';
-import type { KeyHistory, MaterialHistory } from './collect/key-history.ts';
+import { isPresent, type KeyHistory, type MaterialHistory } from './collect/key-history.ts';
 import { hsmKeyName, OWN_CLUSTER, OWN_MACHINE } from './collect/names.ts';
+import { type Fact, factsOfKind, TENANT } from './facts.ts';
 import type { FoundSubject } from './report/found-subject.ts';
 
 /** The clusters that do not exist. No real id has a space. */
@@ -16,11 +18,15 @@ export const newClusters = { onServer: 'a new cluster', own: OWN_CLUSTER } as co
 type NewCluster = (typeof newClusters)[keyof typeof newClusters];
 
 export const NEW_KEY = 'the new key';
-export const NEW_STORE = 'NEW_STORE';
+const NEW_STORE = 'NEW_STORE';
 export const NEW_MATERIAL = hsmKeyName('new');
 
-/** Returns the real clusters and the new ones, with all key stores disconnected if that is supposed. */
-export const supposeHsms = (real: HsmFacts, whatIf: readonly WhatIf[], now: () => number): HsmFacts => ({
+/** Returns the real clusters and the new ones. With `stores`, all their key stores are in that state. */
+export const supposeHsms = (
+  real: HsmFacts,
+  now: () => number,
+  stores?: 'connected' | 'disconnected',
+): HsmFacts => ({
   names: () => real.names(),
   askExports: (again) => real.askExports(again),
   ownerOf: (id) => real.ownerOf(id),
@@ -28,7 +34,7 @@ export const supposeHsms = (real: HsmFacts, whatIf: readonly WhatIf[], now: () =
   async clustersWithMaterial(material) {
     const id = Object.values(newClusters).find((each) => each === material.clusterId);
     const clusters = id ? [newCluster(id, now())] : await real.clustersWithMaterial(material);
-    return whatIf.includes('disconnected') ? clusters?.map(disconnect) : clusters;
+    return stores === undefined ? clusters : clusters?.map(stores === 'connected' ? connect : disconnect);
   },
 });
 
@@ -64,6 +70,47 @@ const disconnect = (cluster: HsmCluster): HsmCluster => ({
   },
 });
 
+const connect = (cluster: HsmCluster): HsmCluster => ({
+  ...cluster,
+  members: cluster.members.map((member) => ({ ...member, isUnlocked: true })),
+  store: cluster.store && { ...cluster.store, isConnected: true, canConnect: true, passwordDiscarded: false },
+});
+
+/** Whether the key was imported, and its owner has deleted the material and can import it again. */
+const awaitsImport = ({ record, materials }: KeyHistory): boolean =>
+  record?.origin === 'EXTERNAL' && materials.some((each) => each.backend === 'engine' && !isPresent(each));
+
+/** Whether the owner must connect, unlock or import a key before the data can be used. */
+export const isWithdrawn = ({ keys }: FoundSubject, { holdings }: Collected): boolean =>
+  keys.some(awaitsImport) ||
+  holdings.some(
+    ({ cluster: { store, members } }) =>
+      store?.isConnected === false || members.some((each) => !each.isUnlocked),
+  );
+
+/** Returns the subject after its deleted key material has been imported again. */
+export function supposeImported(found: FoundSubject, now: number): FoundSubject {
+  const imported = (each: MaterialHistory): MaterialHistory =>
+    isPresent(each) ? each : { ...each, storagePeriods: [...each.storagePeriods, { begin: at(now) }] };
+  const keys = found.keys.map((key) =>
+    awaitsImport(key) ? { ...key, isSupposed: true, materials: key.materials.map(imported) } : key,
+  );
+  return { ...found, keys };
+}
+
+export const tenantsIn = (facts: readonly Fact[]): readonly string[] =>
+  factsOfKind(facts, 'party').flatMap(({ party, kind, owner }) =>
+    kind === 'tenant' && owner === TENANT ? party : [],
+  );
+
+/** Returns a function that adds that the tenant has the only outside copy of these materials. */
+export const heldByTenant = (materials: readonly string[]) => (facts: readonly Fact[]) => [
+  ...facts,
+  ...tenantsIn(facts).flatMap((party) =>
+    materials.flatMap((material) => withBasis(assumed('the question'), { fact: 'sole', party, material })),
+  ),
+];
+
 /** Returns key material that is generated now, in a new cluster or else in the engine. */
 export function newMaterial(account: AccountId, now: number, clusterId?: NewCluster): MaterialHistory {
   const made = { event: 'made', time: now, eventId: '', holders: [], fingerprint: '' } as const;
@@ -84,7 +131,10 @@ export function exportToKms({ inHsm, ...material }: MaterialHistory, now: number
 
 /** Applies the changes that concern the subject's keys. */
 export function supposeSubject(found: FoundSubject, whatIf: readonly WhatIf[], now: number): FoundSubject {
-  const moved = whatIf.includes('own-hsms') ? inOwnHsms(found, now) : found;
+  const moved = {
+    ...(whatIf.includes('own-hsms') ? inOwnHsms(found, now) : found),
+    ...(whatIf.includes('disconnected') && { supposed: { ...found.supposed, isDisconnected: true } }),
+  };
   if (!whatIf.includes('exported')) return moved;
   const keys = moved.keys.map((key) =>
     key.materials.some(({ inHsm }) => inHsm !== undefined)

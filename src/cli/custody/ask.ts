@@ -1,63 +1,66 @@
 import { type Command, Option } from 'commander';
 import { printable } from '../../core/printable.ts';
-import type { WhatIf } from '../../core/shapes/lockholm.ts';
-import type { Ability } from '../../custody/report/read-access.ts';
+import { type AskCustodyResponse, type WhatIf, whatIfValues } from '../../core/shapes/lockholm.ts';
+import { answerParagraphs, assumptions, levelStyles } from '../../custody/levels.ts';
+import { stepLines } from '../../custody/sentences.ts';
 import { withTarget } from '../command-line.ts';
 import { printJson, printLines, printNotice } from '../output.ts';
+import { paragraph } from '../text-layout.ts';
 import { addCustodyOptions, type CustodyOptions, callCustody } from './connection.ts';
-
-/** Exit code 0 means that the actor certainly cannot read the data alone, so scripts fail safe. 1 and 2 are errors. */
-const exitCodes: Readonly<Record<Ability, number>> = {
-  no: 0,
-  'with others': 0,
-  yes: 3,
-  'after restart': 3,
-  'not known': 4,
-};
-
-const whatIfs: readonly WhatIf[] = ['own-hsms', 'disconnected', 'exported'];
 
 interface AskOptions extends CustodyOptions {
   readonly whatIf?: readonly WhatIf[];
+  readonly steps?: true;
+  readonly why?: true;
 }
+
+const MAX_WIDTH = 80;
 
 export function registerAsk(custody: Command): void {
   const command = custody
     .command('ask')
     .argument(
       '<who>',
-      'a party, account, user/NAME, role/NAME, anybody, or such as "hosting company", "thief of the disk", "US authority"',
+      'provider, intruder, thief, strangers, such as "US government", or a party, account, user/NAME or role/NAME',
     )
-    .argument('<what>', 'a key, a bucket, an object or an HSM cluster, as for the report')
-    .description('could they read it? yes or no, why, who would notice, what would stop it')
+    .argument('<what>', 'a key, a bucket, an object or an HSM cluster, or a way of custody compare')
+    .description('can they read it without you? the answer, the path, who would notice, and one next step')
+    .option('--steps', 'also print the commands of the next step')
+    .option('--why', 'also print the proof, and what it assumes')
     .addOption(
       new Option(
         '--what-if <change...>',
         'suppose a new key in HSMs on your machine, a disconnected key store, or an export to KMS',
-      ).choices(whatIfs),
+      ).choices(whatIfValues),
     )
     .addHelpText(
       'after',
-      '\nExit codes: 0 no, not alone; 3 yes; 4 not known; 1 and 2 the question could not be answered.',
+      '\nExit codes: 0 no, or only through others; 3 yes; 4 not known; 1 and 2 the question could not be answered.',
     );
-  addCustodyOptions(command).action(async (who: string, what: string, options: AskOptions) => {
-    const found = await callCustody(options, 'AskCustody', {
-      Who: who,
-      Subject: what,
-      WhatIf: options.whatIf,
-    });
+  addCustodyOptions(command).action(async (Who: string, Subject: string, options: AskOptions) => {
+    const found = await callCustody(options, 'AskCustody', { Who, Subject, WhatIf: options.whatIf });
     if (options.json) printJson(found);
     else {
-      printLines([
-        ...(found.Supposed ?? []).map((sentence) => `What if: ${sentence}`),
-        found.Answer,
-        found.Because,
-        found.Noticed,
-        found.Stops,
-        ...found.Steps.map((step, index) => `  ${index + 1}. ${withTarget(step, options)}`),
-      ]);
-      for (const note of found.Notes) printNotice(`(${printable(note)})`);
+      for (const warning of found.Warnings) printNotice(`WARNING: ${printable(warning)}`);
+      printLines(linesOf(found, options));
     }
-    process.exitCode = exitCodes[found.Ability];
+    process.exitCode = levelStyles[found.Level].exitCode;
   });
+}
+
+function linesOf(found: AskCustodyResponse, options: AskOptions): readonly string[] {
+  const { Answer, Because, Noticed, Next, After, Supposed, Steps, Proof, Notes } = found;
+  // A pipe gets each paragraph on one line, so that scripts can search it.
+  const { columns } = process.stdout;
+  const wrap = (text: string) => (columns ? paragraph(text, Math.min(columns, MAX_WIDTH)) : [text]);
+  const blocks = [
+    Supposed.flatMap((sentence) => wrap(`What if: ${sentence}`)),
+    ...answerParagraphs([Answer, Because, Noticed], Next, After?.Answer).map(wrap),
+    options.steps ? Steps.map((step, index) => `  ${index + 1}. ${withTarget(step, options)}`) : [],
+    options.why ? stepLines(Proof) : [],
+    options.why ? [...Notes, ...assumptions].flatMap(wrap) : [],
+  ];
+  return blocks
+    .filter((lines) => lines.length > 0)
+    .flatMap((lines, index) => (index === 0 ? lines : ['', ...lines]));
 }

@@ -29,7 +29,7 @@ export async function callCustody<N extends keyof SharedApi, const Given extends
   given: CustodyInput<N> & ExactInput<N, Given>,
 ): Promise<CustodyOutput<N>> {
   const asked: CustodyInput<N> = given;
-  const input = { ...asked, Stopped: options.stopped === true };
+  const input = { ...asked, ...(options.stopped && { Stopped: true }) };
   if (isTenant(options)) return (await ApiClient.open(options)).call(model, name, input);
   if (isMissingDefault(options.data))
     throw new Failure(

@@ -1,18 +1,27 @@
 /** The output of `--details` for a subject: each question separately, the history of its key material, and its cost. */
 import { printable } from '../../core/printable.ts';
+import { questions } from '../../custody/judge.ts';
 import type { LineageReport, SubjectReport } from '../../custody/report/report.ts';
-import { cellWords } from '../../custody/report/verdict-words.ts';
-import { exposureLines, origins } from '../../custody/report/words.ts';
+import { exposureLines, origins, verdictWords } from '../../custody/report/words.ts';
 import { textTable, wrapText } from '../text-layout.ts';
+import { answersText } from './subject-text.ts';
 
 const HEAD = ['FOR COMMANDS', 'HAS THE KEY', 'CAN USE IT', 'SEES DATA PASS'];
 
 export const formatMoney = (usd: number): string => `$${usd.toFixed(2)}`;
 
-/** Returns the lines of a table with a row for each actor and a column for each question. */
-export const questionsText = ({ rows }: SubjectReport, width: number): readonly string[] => [
+/** Returns the answers for single parties, and a table with a row for each actor and a column for each question. */
+export const questionsText = ({ rows, answers }: SubjectReport, width: number): readonly string[] => [
+  ...answersText(
+    answers.filter(({ isMain }) => !isMain),
+    width,
+  ),
+  '',
   ...textTable(
-    [HEAD, ...rows.map(({ actor, cells: { M, U, P } }) => [actor.id, ...[M, U, P].map(cellWords)])],
+    [
+      HEAD,
+      ...rows.map(({ actor, cells }) => [actor.id, ...questions.map((each) => verdictWords(each, cells))]),
+    ],
     width,
   ),
   ...rows.flatMap(({ actor, hint }) =>

@@ -1,14 +1,14 @@
 /** All subjects at a glance. */
-import { namesOf } from '../../custody/report/answer-rows.ts';
+
 import { findingsOf } from '../../custody/report/findings.ts';
-import { summary } from '../../custody/report/headline.ts';
 import { assumptionNotes, COST_HEAD, costSentence, overviewOf } from '../../custody/report/overview.ts';
+import { namesOf } from '../../custody/report/party-names.ts';
 import type { SubjectReport } from '../../custody/report/report.ts';
 import { shortName } from '../../custody/report/words.ts';
 import { paragraph, section, textTable } from '../text-layout.ts';
 
 const LABEL_WIDTH = 8;
-const COLUMN_WIDTH = 11;
+const COLUMN_WIDTH = 15;
 
 /** Returns the findings and a table of who has access. A table that is too wide continues below itself. */
 export function overviewText(subjects: readonly SubjectReport[], width: number): readonly string[] {
@@ -17,7 +17,7 @@ export function overviewText(subjects: readonly SubjectReport[], width: number):
     ['', ...columns, COST_HEAD],
     ...rows.map(({ answers, cost }, i) => [
       `[${i + 1}]`,
-      ...answers.map((answer) => answer?.words ?? '-'),
+      ...answers.map((answer) => answer?.answer ?? '-'),
       cost,
     ]),
   ];
@@ -31,10 +31,10 @@ export function overviewText(subjects: readonly SubjectReport[], width: number):
       findingsOf(subjects).map(({ title, text }, i) => `${i + 1}. ${title}: ${text}`),
       width,
     ),
-    ...paragraph(`${summary(subjects)} ${costSentence(subjects)}`, width),
+    ...paragraph(costSentence(subjects), width),
     '',
     ...section(
-      'CAN READ IT',
+      'CAN THEY READ IT WITHOUT YOU?',
       rows.map((row, i) => `[${i + 1}] ${namesOf(row.subjects.map(shortName))} (${row.arrangement})`),
       width,
     ),

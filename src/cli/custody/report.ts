@@ -32,13 +32,13 @@ export function registerReport(custody: Command): void {
       '[subject]',
       'a key (id, ARN, alias/NAME), a bucket, an object (s3://BUCKET/KEY), a volume, a snapshot or an HSM cluster (its id); without it, everything',
     )
-    .description('who can read it, and who would notice: one screen')
-    .option('--details', 'also show each question separately, history, cost, declarations')
+    .description('can they read it without you? the answer for each party, on one screen')
+    .option('--details', 'also show every party, each question separately, history, cost, declarations')
     .option('--html <file>', 'write the report as a self-contained HTML page')
     .option('--signed <file>', 'write the report with the server’s signature, for lockholm custody verify')
     .option(
       '--fail-if <condition>',
-      "exit with 3 if this condition is met: 'ACTOR QUESTION ANSWER', such as 'operator-as-one material alone'; may be repeated",
+      "exit with 3 if this condition is met: 'PARTY LEVEL' or worse, such as 'US government for-now'; may be repeated",
       (value: string, before: readonly string[]) => [...before, value],
       [],
     );
@@ -50,8 +50,10 @@ export function registerReport(custody: Command): void {
     else
       print(reportText(withDistinctAliases(report), process.stdout.columns ?? PIPE_WIDTH, details, options));
     if (html !== undefined) {
+      const ways =
+        subject || options.stopped ? undefined : await callCustody(options, 'CompareEncryption', {});
       // The report is confidential, so only the file's owner may read it.
-      await replaceFileDurably(resolve(html), reportPage(withDistinctAliases(report)), 0o600);
+      await replaceFileDurably(resolve(html), reportPage(withDistinctAliases(report), ways), 0o600);
       if (!json) print(`The report was written to ${resolve(html)}.`);
     }
     check(report, conditions);
@@ -108,9 +110,7 @@ function check(report: Report, conditions: readonly Condition[]): void {
     );
   const breaches = findBreaches(report, conditions);
   if (breaches.length === 0) return;
-  const lines = breaches.map(
-    ({ condition, subject, actor, verdict }) => `${condition}: ${subject}: ${actor}: ${verdict}`,
-  );
+  const lines = breaches.map(({ condition, subject, answer }) => `${condition}: ${subject}: ${answer}`);
   throw new Failure(`A condition is met:\n${lines.map(printable).join('\n')}`, EXIT_BREACH);
 }
 

@@ -1,14 +1,19 @@
-/** One subject on one screen: the answer, who else can read it, and who would notice. */
+/** One subject on one screen: the answer for each of the main parties. */
 import { printable } from '../../core/printable.ts';
-
-import { answerRows } from '../../custody/report/answer-rows.ts';
-import { adviceHint, headline } from '../../custody/report/headline.ts';
-import type { SubjectReport } from '../../custody/report/report.ts';
+import { askHint } from '../../custody/report/overview.ts';
+import type { RatedParty, SubjectReport } from '../../custody/report/report.ts';
 import { aboutWords, shortName } from '../../custody/report/words.ts';
 import { type Target, withTarget } from '../command-line.ts';
 import { paragraph, textTable, wrapText } from '../text-layout.ts';
 
-const HEAD = ['WHO', 'CAN READ IT', 'WHO WOULD NOTICE'];
+export const answersText = (answers: readonly RatedParty[], width: number): readonly string[] =>
+  textTable(
+    [
+      ['WHO', 'CAN READ IT WITHOUT YOU', 'HOW'],
+      ...answers.map(({ name, answer, how }) => [name, answer, how]),
+    ],
+    width,
+  );
 
 /**
  * Returns the lines for a subject. `names` lists the subjects that share the answers.
@@ -21,10 +26,12 @@ export const subjectText = (
 ): readonly string[] => [
   ...wrapText(`${printable(names)}: ${aboutWords(subject).join(', ')}`, width),
   '',
-  ...headline(subject).flatMap((line) => paragraph(line, width, '  ')),
-  ...[...adviceHint(subject), ...subject.notes].flatMap((line) => noteText(line, width, target)),
+  ...answersText(
+    subject.answers.filter(({ isMain }) => isMain),
+    width,
+  ),
   '',
-  ...textTable([HEAD, ...answerRows(subject.rows).map((row) => [row.who, row.answer, row.noticed])], width),
+  ...[...askHint(subject), ...subject.notes].flatMap((line) => noteText(line, width, target)),
   '',
 ];
 

@@ -1,9 +1,10 @@
 /** Formats the custody report for a terminal. */
-import { namesOf } from '../../custody/report/answer-rows.ts';
+
 import { witnessSentence } from '../../custody/report/checkpoint.ts';
 import { crosswalk } from '../../custody/report/crosswalk.ts';
 import { legend, notices, receivers, validity } from '../../custody/report/footer.ts';
 import { groupAlike } from '../../custody/report/overview.ts';
+import { namesOf } from '../../custody/report/party-names.ts';
 import type { Report } from '../../custody/report/report.ts';
 import {
   assumedWords,

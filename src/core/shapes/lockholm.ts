@@ -14,15 +14,56 @@ export const metadata = {
 
 export type WhatIf = 'own-hsms' | 'disconnected' | 'exported';
 
+export type RunBy = 'you' | 'provider';
+
+export type MachineOwner = 'own' | 'rented' | 'undeclared';
+
+export interface SetUp {
+  readonly RunBy: RunBy;
+  readonly Machine: MachineOwner;
+  readonly Host?: string | undefined;
+  readonly OperatorLaws: readonly string[];
+  readonly HostLaws: readonly string[];
+  readonly YourLaws: readonly string[];
+}
+
 export interface AskCustodyRequest {
   readonly Who: string;
   readonly Subject: string;
   readonly Stopped?: boolean | undefined;
   readonly WhatIf?: readonly WhatIf[] | undefined;
+  readonly SetUp?: SetUp | undefined;
   readonly WithDiagrams?: boolean | undefined;
 }
 
-export type Ability = 'yes' | 'after restart' | 'not known' | 'with others' | 'no';
+export type Level = 'for-ever' | 'for-now' | 'not-known' | 'only-through' | 'no';
+
+export interface Rating {
+  readonly Level: Level;
+  readonly Answer: string;
+  readonly How: string;
+}
+
+export type WayId =
+  | 'default-key'
+  | 'customer-key'
+  | 'imported-key'
+  | 'exported-key'
+  | 'key-store'
+  | 'own-hsms'
+  | 'own-hsms-disconnected'
+  | 'own-server';
+
+export interface Reason {
+  readonly Text: string;
+  readonly Basis: string;
+}
+
+export interface Step {
+  readonly Gain: string;
+  readonly Rule: number;
+  readonly Because: readonly Reason[];
+}
 
 export type Question = 'M' | 'U' | 'P';
 
@@ -37,11 +78,6 @@ export type NodeKind =
   | 'use'
   | 'data';
 
-export interface Reason {
-  readonly Text: string;
-  readonly Basis: string;
-}
-
 export interface DiagramNode {
   readonly Id: string;
   readonly Kind: NodeKind;
@@ -54,7 +90,8 @@ export interface DiagramNode {
 
 export interface Diagram {
   readonly Question: Question;
-  readonly Ability: Ability;
+  readonly Level: Level;
+  readonly Answer: string;
   readonly Nodes: readonly DiagramNode[];
 }
 
@@ -62,42 +99,45 @@ export interface AskCustodyResponse {
   readonly Subject: string;
   readonly Stopped: boolean;
   readonly Actor: string;
-  readonly Ability: Ability;
+  readonly Level: Level;
   readonly Answer: string;
+  readonly How: string;
   readonly Because: string;
   readonly Noticed: string;
-  readonly Stops: string;
+  readonly Next: string;
+  readonly After?: Rating | undefined;
+  readonly Way?: WayId | undefined;
   readonly Steps: readonly string[];
+  readonly Proof: readonly Step[];
   readonly Notes: readonly string[];
-  readonly Supposed?: readonly string[] | undefined;
+  readonly Warnings: readonly string[];
+  readonly Supposed: readonly string[];
   readonly Diagrams?: readonly Diagram[] | undefined;
 }
 
-export type CompareEncryptionRequest = Readonly<Record<string, never>>;
+export interface CompareEncryptionRequest {
+  readonly SetUp?: SetUp | undefined;
+}
 
-export type ReaderGroup = 'operator' | 'provider' | 'authority' | 'thief' | 'outsider' | 'owner';
-
-export interface Reader {
+export interface ComparedParty {
   readonly Actor: string;
   readonly Name: string;
-  readonly Group: ReaderGroup;
-  readonly Ability: Ability;
-  readonly Answer: string;
-  readonly Noticed: string;
-  readonly Kind: string;
+  readonly Role: string;
 }
 
 export interface EncryptionWay {
-  readonly Id: string;
+  readonly Id: WayId;
+  readonly Subject: string;
   readonly Name: string;
-  readonly Effort: string;
-  readonly Commands: readonly string[];
+  readonly About: string;
+  readonly Steps: readonly string[];
   readonly MonthlyCents: number;
-  readonly Price: string;
-  readonly Readers: readonly Reader[];
+  readonly Ratings: readonly Rating[];
 }
 
 export interface CompareEncryptionResponse {
+  readonly SetUp: SetUp;
+  readonly Parties: readonly ComparedParty[];
   readonly Ways: readonly EncryptionWay[];
   readonly Supposed: readonly string[];
   readonly Warnings: readonly string[];
@@ -160,12 +200,25 @@ export interface DescribeCustodyRequest {
   readonly Stopped?: boolean | undefined;
 }
 
+export type PartyGroup = 'provider' | 'government' | 'intruder' | 'thief' | 'strangers' | 'yours';
+
+export interface Reader {
+  readonly Actor: string;
+  readonly Name: string;
+  readonly Role: string;
+  readonly Group: PartyGroup;
+  readonly IsMain: boolean;
+  readonly Level: Level;
+  readonly Answer: string;
+  readonly How: string;
+}
+
 export interface CustodySubject {
   readonly Name: string;
   readonly Label: string;
   readonly Kind: string;
   readonly About: string;
-  readonly Ability: Ability;
+  readonly Readers: readonly Reader[];
 }
 
 export interface DescribeCustodyResponse {
@@ -184,12 +237,6 @@ export interface ExplainCustodyRequest {
   readonly Actor: string;
   readonly Question?: Question | undefined;
   readonly Stopped?: boolean | undefined;
-}
-
-export interface Step {
-  readonly Gain: string;
-  readonly Rule: number;
-  readonly Because: readonly Reason[];
 }
 
 export interface Path {
@@ -472,18 +519,77 @@ const whatIf: Shape = { type: 'string', enum: whatIfValues };
 
 const whatIfs: Shape = { type: 'list', member: whatIf, max: 3 };
 
+export const runByValues = ['you', 'provider'] as const;
+const runBy: Shape = { type: 'string', enum: runByValues };
+
+export const machineOwnerValues = ['own', 'rented', 'undeclared'] as const;
+const machineOwner: Shape = { type: 'string', enum: machineOwnerValues };
+
+const hostName: Shape = { type: 'string', min: 1, max: 256 };
+
+const setUpLaws: Shape = { type: 'list', member: name, max: 300 };
+
+const setUp: StructureShape = {
+  type: 'structure',
+  members: {
+    RunBy: runBy,
+    Machine: machineOwner,
+    Host: hostName,
+    OperatorLaws: setUpLaws,
+    HostLaws: setUpLaws,
+    YourLaws: setUpLaws,
+  },
+  required: ['RunBy', 'Machine', 'OperatorLaws', 'HostLaws', 'YourLaws'],
+};
+
 const askCustodyRequest: StructureShape = {
   type: 'structure',
-  members: { Who: name, Subject: name, Stopped: flag, WhatIf: whatIfs, WithDiagrams: flag },
+  members: { Who: name, Subject: name, Stopped: flag, WhatIf: whatIfs, SetUp: setUp, WithDiagrams: flag },
   required: ['Who', 'Subject'],
 };
 
 const text: Shape = { type: 'string' };
 
-export const abilityValues = ['yes', 'after restart', 'not known', 'with others', 'no'] as const;
-const ability: Shape = { type: 'string', enum: abilityValues };
+export const levelValues = ['for-ever', 'for-now', 'not-known', 'only-through', 'no'] as const;
+const level: Shape = { type: 'string', enum: levelValues };
+
+const rating: StructureShape = {
+  type: 'structure',
+  members: { Level: level, Answer: text, How: text },
+  required: ['Level', 'Answer', 'How'],
+};
+
+export const wayIdValues = [
+  'default-key',
+  'customer-key',
+  'imported-key',
+  'exported-key',
+  'key-store',
+  'own-hsms',
+  'own-hsms-disconnected',
+  'own-server',
+] as const;
+const wayId: Shape = { type: 'string', enum: wayIdValues };
 
 const texts: Shape = { type: 'list', member: text };
+
+const count: Shape = { type: 'integer' };
+
+const reason: StructureShape = {
+  type: 'structure',
+  members: { Text: text, Basis: text },
+  required: ['Text', 'Basis'],
+};
+
+const reasons: Shape = { type: 'list', member: reason };
+
+const step: StructureShape = {
+  type: 'structure',
+  members: { Gain: text, Rule: count, Because: reasons },
+  required: ['Gain', 'Rule', 'Because'],
+};
+
+const steps: Shape = { type: 'list', member: step };
 
 export const questionValues = ['M', 'U', 'P'] as const;
 const question: Shape = { type: 'string', enum: questionValues };
@@ -500,14 +606,6 @@ export const nodeKindValues = [
   'data',
 ] as const;
 const nodeKind: Shape = { type: 'string', enum: nodeKindValues };
-
-const reason: StructureShape = {
-  type: 'structure',
-  members: { Text: text, Basis: text },
-  required: ['Text', 'Basis'],
-};
-
-const reasons: Shape = { type: 'list', member: reason };
 
 const diagramNode: StructureShape = {
   type: 'structure',
@@ -527,8 +625,8 @@ const diagramNodes: Shape = { type: 'list', member: diagramNode };
 
 const diagram: StructureShape = {
   type: 'structure',
-  members: { Question: question, Ability: ability, Nodes: diagramNodes },
-  required: ['Question', 'Ability', 'Nodes'],
+  members: { Question: question, Level: level, Answer: text, Nodes: diagramNodes },
+  required: ['Question', 'Level', 'Answer', 'Nodes'],
 };
 
 const diagrams: Shape = { type: 'list', member: diagram };
@@ -539,13 +637,18 @@ const askCustodyResponse: StructureShape = {
     Subject: text,
     Stopped: flag,
     Actor: text,
-    Ability: ability,
+    Level: level,
     Answer: text,
+    How: text,
     Because: text,
     Noticed: text,
-    Stops: text,
+    Next: text,
+    After: rating,
+    Way: wayId,
     Steps: texts,
+    Proof: steps,
     Notes: texts,
+    Warnings: texts,
     Supposed: texts,
     Diagrams: diagrams,
   },
@@ -553,59 +656,56 @@ const askCustodyResponse: StructureShape = {
     'Subject',
     'Stopped',
     'Actor',
-    'Ability',
+    'Level',
     'Answer',
+    'How',
     'Because',
     'Noticed',
-    'Stops',
+    'Next',
     'Steps',
+    'Proof',
     'Notes',
+    'Warnings',
+    'Supposed',
   ],
 };
 
-const compareEncryptionRequest: StructureShape = { type: 'structure', members: {}, required: [] };
-
-const count: Shape = { type: 'integer' };
-
-export const readerGroupValues = ['operator', 'provider', 'authority', 'thief', 'outsider', 'owner'] as const;
-const readerGroup: Shape = { type: 'string', enum: readerGroupValues };
-
-const reader: StructureShape = {
+const compareEncryptionRequest: StructureShape = {
   type: 'structure',
-  members: {
-    Actor: text,
-    Name: text,
-    Group: readerGroup,
-    Ability: ability,
-    Answer: text,
-    Noticed: text,
-    Kind: text,
-  },
-  required: ['Actor', 'Name', 'Group', 'Ability', 'Answer', 'Noticed', 'Kind'],
+  members: { SetUp: setUp },
+  required: [],
 };
 
-const readers: Shape = { type: 'list', member: reader };
+const comparedParty: StructureShape = {
+  type: 'structure',
+  members: { Actor: text, Name: text, Role: text },
+  required: ['Actor', 'Name', 'Role'],
+};
+
+const comparedParties: Shape = { type: 'list', member: comparedParty };
+
+const ratings: Shape = { type: 'list', member: rating };
 
 const encryptionWay: StructureShape = {
   type: 'structure',
   members: {
-    Id: text,
+    Id: wayId,
+    Subject: text,
     Name: text,
-    Effort: text,
-    Commands: texts,
+    About: text,
+    Steps: texts,
     MonthlyCents: count,
-    Price: text,
-    Readers: readers,
+    Ratings: ratings,
   },
-  required: ['Id', 'Name', 'Effort', 'Commands', 'MonthlyCents', 'Price', 'Readers'],
+  required: ['Id', 'Subject', 'Name', 'About', 'Steps', 'MonthlyCents', 'Ratings'],
 };
 
 const encryptionWays: Shape = { type: 'list', member: encryptionWay };
 
 const compareEncryptionResponse: StructureShape = {
   type: 'structure',
-  members: { Ways: encryptionWays, Supposed: texts, Warnings: texts },
-  required: ['Ways', 'Supposed', 'Warnings'],
+  members: { SetUp: setUp, Parties: comparedParties, Ways: encryptionWays, Supposed: texts, Warnings: texts },
+  required: ['SetUp', 'Parties', 'Ways', 'Supposed', 'Warnings'],
 };
 
 export const eventCategoryValues = ['Management', 'Data'] as const;
@@ -672,6 +772,8 @@ const countEventsResponse: StructureShape = {
   required: ['Counts'],
 };
 
+const getCustodianRulesRequest: StructureShape = { type: 'structure', members: {}, required: [] };
+
 const signInSecret: Shape = { type: 'string', sensitive: true };
 
 const createSignInLinkResponse: StructureShape = {
@@ -686,10 +788,37 @@ const describeCustodyRequest: StructureShape = {
   required: ['Subject'],
 };
 
+export const partyGroupValues = [
+  'provider',
+  'government',
+  'intruder',
+  'thief',
+  'strangers',
+  'yours',
+] as const;
+const partyGroup: Shape = { type: 'string', enum: partyGroupValues };
+
+const reader: StructureShape = {
+  type: 'structure',
+  members: {
+    Actor: text,
+    Name: text,
+    Role: text,
+    Group: partyGroup,
+    IsMain: flag,
+    Level: level,
+    Answer: text,
+    How: text,
+  },
+  required: ['Actor', 'Name', 'Role', 'Group', 'IsMain', 'Level', 'Answer', 'How'],
+};
+
+const readers: Shape = { type: 'list', member: reader };
+
 const custodySubject: StructureShape = {
   type: 'structure',
-  members: { Name: text, Label: text, Kind: text, About: text, Ability: ability },
-  required: ['Name', 'Label', 'Kind', 'About', 'Ability'],
+  members: { Name: text, Label: text, Kind: text, About: text, Readers: readers },
+  required: ['Name', 'Label', 'Kind', 'About', 'Readers'],
 };
 
 const describeCustodyResponse: StructureShape = {
@@ -712,14 +841,6 @@ const explainCustodyRequest: StructureShape = {
   members: { Subject: name, Actor: name, Question: question, Stopped: flag },
   required: ['Subject', 'Actor'],
 };
-
-const step: StructureShape = {
-  type: 'structure',
-  members: { Gain: text, Rule: count, Because: reasons },
-  required: ['Gain', 'Rule', 'Because'],
-};
-
-const steps: Shape = { type: 'list', member: step };
 
 const path: StructureShape = {
   type: 'structure',
@@ -1122,7 +1243,7 @@ export const operations = {
   ),
   CreateSignInLink: op<GetCustodianRulesRequest, CreateSignInLinkResponse>(
     'CreateSignInLink',
-    compareEncryptionRequest,
+    getCustodianRulesRequest,
     createSignInLinkResponse,
   ),
   DescribeCustody: op<DescribeCustodyRequest, DescribeCustodyResponse>(
@@ -1130,7 +1251,7 @@ export const operations = {
     describeCustodyRequest,
     describeCustodyResponse,
   ),
-  EndConsoleSession: op<GetCustodianRulesRequest, void>('EndConsoleSession', compareEncryptionRequest, null),
+  EndConsoleSession: op<GetCustodianRulesRequest, void>('EndConsoleSession', getCustodianRulesRequest, null),
   ExplainCustody: op<ExplainCustodyRequest, ExplainCustodyResponse>(
     'ExplainCustody',
     explainCustodyRequest,
@@ -1138,7 +1259,7 @@ export const operations = {
   ),
   GetAccountLaw: op<GetAccountLawRequest, AccountLaws>(
     'GetAccountLaw',
-    compareEncryptionRequest,
+    getCustodianRulesRequest,
     accountLaws,
   ),
   GetCheckpoint: op<GetCheckpointRequest, GetCheckpointResponse>(
@@ -1148,7 +1269,7 @@ export const operations = {
   ),
   GetCustodianRules: op<GetCustodianRulesRequest, GetCustodianRulesResponse>(
     'GetCustodianRules',
-    compareEncryptionRequest,
+    getCustodianRulesRequest,
     getCustodianRulesResponse,
   ),
   GetLogProof: op<GetLogProofRequest, GetLogProofResponse>(
@@ -1158,7 +1279,7 @@ export const operations = {
   ),
   GetRootRecipient: op<GetRootRecipientRequest, GetRootRecipientResponse>(
     'GetRootRecipient',
-    compareEncryptionRequest,
+    getCustodianRulesRequest,
     getRootRecipientResponse,
   ),
   GetVolumeConnection: op<GetVolumeConnectionRequest, GetVolumeConnectionResponse>(
@@ -1196,7 +1317,7 @@ export const operations = {
   PutRootRecipient: op<PutRootRecipientRequest, void>('PutRootRecipient', putRootRecipientRequest, null),
   RedeemSignInLink: op<GetCustodianRulesRequest, RedeemSignInLinkResponse>(
     'RedeemSignInLink',
-    compareEncryptionRequest,
+    getCustodianRulesRequest,
     redeemSignInLinkResponse,
   ),
   ReportCustody: op<ReportCustodyRequest, ReportCustodyResponse>(

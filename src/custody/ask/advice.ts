@@ -1,30 +1,32 @@
-/** Finds the smallest steps that stop an actor. Each is tried on the subject's facts before it is advised. */
+/**
+ * Finds the next step: the smallest change that raises an actor's level and leaves the data usable. Each change is
+ * applied to the subject's facts and evaluated, so the level that it promises is computed like any other.
+ */
 
-import { type Actor, actorsOf } from '../actors.ts';
+import type { WayId } from '../../core/shapes/lockholm.ts';
 import { type Cuts, isCut, type Permit } from '../collect/access-path.ts';
-import type { Collected } from '../collect/collector.ts';
 import { isPresent } from '../collect/key-history.ts';
 import { ANYBODY, HIDDEN_ACCOUNT, KEPT_BY_PROVIDER, XKS_PROVIDER } from '../collect/names.ts';
-import type { Fact } from '../facts.ts';
-import { type Judged, judge } from '../judge.ts';
+import type { Judged } from '../judge.ts';
+import { compareLevels, type Level } from '../levels.ts';
+import type { CollectedEvidence } from '../report/evidence.ts';
 import type { FoundSubject } from '../report/found-subject.ts';
-import { joinWords, tenantKinds } from '../report/party-names.ts';
-import { type Ability, readAccessOfActor } from '../report/read-access.ts';
-import { authorityUnder, findActors } from './find-actors.ts';
-import {
-  cutRemedy,
-  isCuttable,
-  newKeyHere,
-  newKeyInOwnHsms,
-  type Remedy,
-  remediesInPlace,
-  type Situation,
-} from './remedies.ts';
+import { joinWords } from '../report/party-names.ts';
+import type { Rating } from '../report/report.ts';
+import type { FoundActors } from './find-actors.ts';
+import { Ladder, withFacts } from './ladder.ts';
+import { groupOfActor, sameActorIn } from './main-parties.ts';
+import { ratingOf } from './rating.ts';
+import { cutRemedy, isCuttable, moveTo, type Remedy, remediesInPlace, type Situation } from './remedies.ts';
 
 export interface Advice {
-  readonly stops: string;
+  /** The change in the imperative, such as `revoke the grant`. */
+  readonly change: string;
+  readonly after: Rating;
   /** In order. A command starts in lower case, and work by hand is a sentence. */
   readonly steps: readonly string[];
+  /** The way to encrypt that the change leads to, if it needs a new key. */
+  readonly way: WayId | undefined;
   /** Evaluates each advised remedy on its own. */
   changes(): Promise<readonly Change[]>;
 }
@@ -35,80 +37,78 @@ export interface Change {
   readonly after: Judged;
 }
 
-export interface AdviceRequest extends Situation {
-  readonly who: string;
-  collect(found: FoundSubject, cuts: Cuts): Promise<Collected>;
+export interface AdviceRequest extends Situation, Pick<FoundActors, 'actors' | 'supposed' | 'ladder'> {
+  readonly collected: CollectedEvidence;
+  /** The present level of the most able of the actors. */
+  readonly level: Level;
+  collect(found: FoundSubject, cuts: Cuts): Promise<CollectedEvidence>;
   /** Lets other calls run between two evaluations. */
   pause(): Promise<unknown>;
 }
 
 interface Trial extends AdviceRequest {
-  readonly actors: readonly Actor[];
-  /** The facts that the question added, such as a hosting company. */
-  readonly supposed: readonly Fact[];
   /** Keyed by the steps that change the subject or its paths. */
-  readonly collectedAfter: Map<string, Collected>;
+  readonly collectedAfter: Map<string, CollectedEvidence>;
 }
 
-const [ABLE, UNKNOWN, STOPPED] = [0, 1, 2];
-const ranks: Readonly<Record<Ability, number>> = {
-  yes: ABLE,
-  'after restart': ABLE,
-  'not known': UNKNOWN,
-  'with others': STOPPED,
-  no: STOPPED,
-};
 /** Each cut costs one search of the graph. */
 const MAX_CUTS = 16;
 const MOVE_PROVIDERS_DATA =
   'The commands do not reach what a provider has encrypted through an XKS proxy. Copy that data here under NEW_KEY, and delete it there. If it stays there under a new external key, the provider can read it again.';
 
-/** Returns undefined if the actor is the owner or cannot read the data, or if no remedy improves the answer. */
+/** Returns undefined if the actor is yours, or if no change raises its level. */
 export async function advise(asked: AdviceRequest): Promise<Advice | undefined> {
-  const { found, collected, who } = asked;
-  const { actors, facts, judged } = findActors(collected.facts, found.subject, who);
-  if (actors.some(({ kind }) => tenantKinds.includes(kind))) return undefined;
-  const supposed = facts.facts.slice(collected.facts.facts.length);
-  const request = { ...asked, actors, supposed, collectedAfter: new Map([['', collected]]) };
-  let best = { rank: rankOf(judged, actors), remedies: [] as readonly Remedy[] };
-  if (best.rank === STOPPED) return undefined;
+  const { found, collected, level, actors, ladder } = asked;
+  if (level === 'no' || actors.some((actor) => groupOfActor(ladder.judged, actor) === 'yours'))
+    return undefined;
+  const request = { ...asked, collectedAfter: new Map([['', collected]]) };
   // In a tenant's view, any path from another account leaves the answer unknown.
-  const cuts = await cutPaths(request, best.rank === UNKNOWN ? [HIDDEN_ACCOUNT] : []);
+  const cuts = await cutPaths(request, level === 'not-known' ? [HIDDEN_ACCOUNT] : []);
   const inPlace = [...remediesInPlace(request), ...cuts];
-  // A key on this server is worse than the present one unless the operator has that one too.
-  const isHere = request.found.keys.every(({ materials }) => materials.every(isPresent));
-  const moves = [...(isHere ? [[newKeyHere(request)]] : []), [newKeyInOwnHsms(request)]];
-  // A question that supposes other keys gets no advice to replace them.
-  for (const move of [[], ...(found.keys.some(({ isSupposed }) => isSupposed) ? [] : moves)]) {
-    const remedies = [...inPlace, ...move];
-    const rank = await rankAfter(request, remedies);
-    if (rank > best.rank) best = { rank, remedies };
-    // If closing its paths ends a "yes", that is the advice. A new key would leave them open.
-    if (rank === STOPPED || (move.length === 0 && cuts.length > 0 && best.remedies.length > 0)) break;
+  // A key on this server is worse than the present one unless the provider has that one too.
+  const isHere = found.keys.every(({ materials }) => materials.every(isPresent));
+  const ways = [...(isHere ? (['customer-key'] as const) : []), 'own-hsms', 'own-server'] as const;
+  for (const way of [undefined, ...ways]) {
+    const smallest = await smallestOf(request, inPlace, way ? [moveTo(way, request)] : []);
+    if (smallest === undefined) continue;
+    const { needed, after } = smallest;
+    const isProvidersDataLeft =
+      way &&
+      collected.facts.facts.some((fact) => fact.fact === 'unproven' && fact.because === KEPT_BY_PROVIDER);
+    return {
+      change: joinWords([...new Set(needed.map(({ what }) => what))]),
+      after,
+      steps: [...needed.flatMap(({ steps }) => steps), ...(isProvidersDataLeft ? [MOVE_PROVIDERS_DATA] : [])],
+      way,
+      changes: () =>
+        Array.fromAsync(needed, async (remedy) => ({
+          what: remedy.what,
+          cuts: remedy.cuts ?? [],
+          after: (await ladderAfter(request, [remedy])).judged,
+        })),
+    };
   }
-  let needed = best.remedies;
-  if (needed.length === 0) return undefined;
-  for (const remedy of inPlace) {
-    const without = needed.filter((other) => other !== remedy);
-    if ((await rankAfter(request, without)) >= best.rank) needed = without;
-  }
-  const aim = best.rank === STOPPED ? 'To stop it' : 'It may keep what it has had. To end its access';
-  const isProvidersDataLeft =
-    needed.some((remedy) => !inPlace.includes(remedy)) &&
-    facts.facts.some((fact) => fact.fact === 'unproven' && fact.because === KEPT_BY_PROVIDER);
-  return {
-    stops: `${aim}, ${joinWords(needed.map(({ what }) => what))}.`,
-    steps: [...needed.flatMap(({ steps }) => steps), ...(isProvidersDataLeft ? [MOVE_PROVIDERS_DATA] : [])],
-    changes: () =>
-      Array.fromAsync(needed, async (remedy) => ({
-        what: remedy.what,
-        cuts: remedy.cuts ?? [],
-        after: await judgeAfter(request, [remedy]),
-      })),
-  };
+  return undefined;
 }
 
-async function judgeAfter(request: Trial, remedies: readonly Remedy[]): Promise<Judged> {
+/** Returns `move` and as few of `optional` as raise the level, or undefined if all of them together do not. */
+async function smallestOf(request: Trial, optional: readonly Remedy[], move: readonly Remedy[]) {
+  const raising = async (needed: readonly Remedy[]) => {
+    if (needed.length === 0) return undefined;
+    const ladder = await ladderAfter(request, needed);
+    const { standing } = ladder.placeWorst(request.actors.map((actor) => sameActorIn(ladder.judged, actor)));
+    return compareLevels(standing.level, request.level) > 0
+      ? { needed, after: ratingOf(standing) }
+      : undefined;
+  };
+  let best = await raising([...optional, ...move]);
+  if (best === undefined) return undefined;
+  for (const remedy of optional)
+    best = (await raising(best.needed.filter((other) => other !== remedy))) ?? best;
+  return best;
+}
+
+async function ladderAfter(request: Trial, remedies: readonly Remedy[]): Promise<Ladder> {
   const found = remedies.reduce(
     (before, { changeSubject }) => changeSubject?.(before) ?? before,
     request.found,
@@ -119,30 +119,19 @@ async function judgeAfter(request: Trial, remedies: readonly Remedy[]): Promise<
     .join('\n');
   const collected = request.collectedAfter.get(name) ?? (await request.collect(found, cuts));
   request.collectedAfter.set(name, collected);
-  const facts = remedies.reduce((before, { changeFacts }) => changeFacts?.(before) ?? before, [
-    ...collected.facts.facts,
-    ...request.supposed,
-  ] as readonly Fact[]);
-  await request.pause();
-  return judge({ at: collected.facts.at, facts: await collected.checkSoleHolders(facts) }, found.subject);
-}
-
-/** Returns the actor's rank once the remedies are applied. */
-async function rankAfter(request: Trial, remedies: readonly Remedy[]): Promise<number> {
-  const judged = await judgeAfter(request, remedies);
-  const all = actorsOf(judged);
-  // An account that lost its last path is no longer a party, and has what anybody has.
-  const actors = request.actors.flatMap(({ id, kind }) =>
-    kind === 'authority'
-      ? authorityUnder(judged, id.slice('authority:'.length))
-      : (all.find((actor) => actor.id === id) ??
-        all.filter((actor) => actor.id === ANYBODY || actor.id === 'any account')),
+  // Your own machine has no hosting company, even if the question supposes one for this server.
+  const supposed = found.supposed?.isOnOwnServer ? [] : request.supposed;
+  const { facts, factsInUse } = withFacts(collected, (all) =>
+    remedies.reduce((before, { changeFacts }) => changeFacts?.(before) ?? before, [
+      ...all,
+      ...supposed,
+    ] as typeof all),
   );
-  return rankOf(judged, actors);
-}
-
-function rankOf(judged: Judged, actors: readonly Actor[]): number {
-  return Math.min(STOPPED, ...actors.map((actor) => ranks[readAccessOfActor(judged, actor).ability]));
+  await request.pause();
+  return new Ladder(
+    { facts: { ...facts, facts: await collected.checkSoleHolders(facts.facts) }, factsInUse },
+    found.subject,
+  );
 }
 
 /** Cuts each path of the actor where it enters the owner's account, until none is left. */

@@ -1,90 +1,79 @@
-/** One question, answered in four short sentences: can they read it, why, who would notice, what would stop it. */
+/** Answers one question in at most 60 words: the level, the path, who would notice, and one next step. */
 
+import type { Step } from '../../core/shapes/lockholm.ts';
+import type { Actor } from '../actors.ts';
+import { toIsoTime } from '../basis.ts';
 import type { AccessPath } from '../collect/access-path.ts';
-import type { Facts } from '../facts.ts';
-import type { Subject } from '../judge.ts';
-import { detectionSentences } from '../report/headline.ts';
-import { capitalize, partyWords, tenantKinds } from '../report/party-names.ts';
-import { abilities, type ReadAccess, readAccessOfActors } from '../report/read-access.ts';
-import { othersWords } from '../report/verdict-words.ts';
-import type { Answer } from './answer.ts';
-import { explainByHiddenPath, explainByPath, isNegative, limitsOfNo } from './by-path.ts';
-import { type FoundActors, findActors, UNDER_EVERY_LAW } from './find-actors.ts';
-import { explainByOrder, reasonSentence } from './reason.ts';
+import type { AccessPeriod } from '../collect/exposures.ts';
+import { doubtOf } from '../doubts.ts';
+import { answerParagraphs, isSafe } from '../levels.ts';
+import { capitalize } from '../report/party-names.ts';
+import type { Rating } from '../report/report.ts';
+import { pathSteps } from '../sentences.ts';
+import type { Advice } from './advice.ts';
+import { pathOf, type Standing } from './ladder.ts';
+import { groupOfActor, nameOfActor } from './main-parties.ts';
+import { ratingOf } from './rating.ts';
+import { noticeSentence, pathSentence } from './sentences.ts';
 
-/**
- * Answers for the most capable actor that `who` names. `what` is the subject's display name. Throws SubjectError if no
- * actor matches.
- */
-export function ask(
-  facts: Facts,
-  subject: Subject,
-  who: string,
-  what: string,
-  paths: readonly AccessPath[] = [],
-): Answer {
-  const asked = findActors(facts, subject, who);
-  const { judged } = asked;
-  const worst = mostCapable(asked);
-  const { actor } = worst;
-  const isAble = worst.access.ability === 'yes' || worst.access.ability === 'after restart';
-  const unsure = isAble ? undefined : asked.unsure;
-  const access: ReadAccess =
-    unsure === undefined ? worst.access : { ability: 'not known', by: 'M', ways: [] };
-  return {
-    actor: actor.id,
-    parties: asked.actors.flatMap(({ parties }) => parties),
-    ability: access.ability,
-    answer:
-      actor.kind === 'authority' && access.ability === 'no'
-        ? `No, not by an order of its own: ${partyWords(actor.id)} cannot read ${what}.`
-        : answerOf(partyWords(actor.id), access, what),
-    because: unsure ?? reasonSentence(judged, actor, access),
-    noticed:
-      detectionSentences(access)[0] ??
-      (access.ability === 'no' ? 'There is nothing to notice.' : 'Nobody would notice.'),
-    stops:
-      tenantKinds.includes(actor.kind) && isAble
-        ? 'It acts for you, so your own policies and passwords decide.'
-        : safeguardSentence(access, unsure !== undefined, asked.notes.includes(UNDER_EVERY_LAW)),
-    notes: [...asked.notes, ...(isNegative(access.ability) ? limitsOfNo(actor) : [])],
-    ...(access.ability === 'yes' && access.by === 'U' && explainByPath(judged, actor, paths, what)),
-    ...(access.ability === 'not known' && explainByHiddenPath(actor, paths)),
-    ...explainByOrder(judged, actor),
+export const MAX_WORDS = 60;
+
+export interface Answer extends Rating {
+  readonly because: string;
+  /** Empty if there is nothing to notice. */
+  readonly noticed: string;
+  /** The next step as a sentence or, if there is none, why not. Empty for most answers of "No". */
+  readonly next: string;
+  /** The answer after the next step. Absent if no step was found that raises the level. */
+  readonly after?: Rating;
+  /** The commands and the work by hand that make up the next step. */
+  readonly steps: readonly string[];
+  /** The steps of the path. Empty for "No" and "Not known". */
+  readonly proof: readonly Step[];
+}
+
+export function answerOf(standing: Standing, calls: readonly AccessPath[], advice?: Advice): Answer {
+  const path = ['no', 'not-known'].includes(standing.level) ? undefined : pathOf(standing);
+  const answer = {
+    ...ratingOf(standing),
+    because: pathSentence(standing, calls),
+    noticed: noticeSentence(standing, calls),
+    next: advice ? `${capitalize(advice.change)}.` : withoutAdvice(standing),
+    ...(advice && { after: advice.after }),
+    steps: advice?.steps ?? [],
+    proof: path ? pathSteps(path.step, calls) : [],
   };
-}
-
-/** Returns the actor with the most access, and that access. */
-export const mostCapable = ({ judged, actors }: FoundActors) =>
-  readAccessOfActors(judged, actors).reduce((a, b) =>
-    abilities.indexOf(b.access.ability) < abilities.indexOf(a.access.ability) ? b : a,
+  const text = answerParagraphs(
+    [answer.answer, answer.because, answer.noticed],
+    answer.next,
+    advice?.after.answer,
   );
-
-function answerOf(who: string, { ability, ways }: ReadAccess, what: string): string {
-  switch (ability) {
-    case 'yes':
-      return `Yes, ${who} can read ${what}.`;
-    case 'after restart':
-      return `Yes, ${who} can read ${what} from the next restart on.`;
-    case 'not known':
-      return `Not known: nobody can say whether ${who} can read ${what}.`;
-    case 'with others':
-      return `Not alone: ${who} can read ${what} only together with ${othersWords(ways)}.`;
-    case 'no':
-      return `No, ${who} cannot read ${what}.`;
-  }
+  const isTooLong = text.join(' ').split(/\s+/).length > MAX_WORDS;
+  return advice && isTooLong ? { ...answer, next: 'Follow the listed steps.' } : answer;
 }
 
-function safeguardSentence(
-  { ability, ways }: ReadAccess,
-  isLawUnknown: boolean,
-  isLawAssumed: boolean,
-): string {
-  if (isLawUnknown) return 'To find out, declare each party’s jurisdiction: lockholm custody declare';
-  if (ability === 'with others') return `${capitalize(othersWords(ways))} can stop it by not helping.`;
-  if (ability === 'no') return 'This holds until somebody gives it the key or an access key.';
-  const next = isLawAssumed
-    ? ', but that may change once jurisdictions are declared with lockholm custody declare'
-    : '';
-  return `No known step would stop it for certain${next}.`;
+function withoutAdvice({ level, judged, actor }: Standing): string {
+  if (groupOfActor(judged, actor) === 'yours') return 'It acts for you, so your own policies decide.';
+  if (level === 'no')
+    return actor.kind === 'authority'
+      ? 'This covers its own orders. It could still ask another country to order you.'
+      : '';
+  if (judged.world.each('disclosed').some(({ party }) => actor.parties.includes(party)))
+    return 'A disclosure cannot be undone.';
+  const doubt = level === 'not-known' ? doubtOf(judged, actor.parties) : undefined;
+  return doubt?.settle ?? 'No change would improve this while you use the data.';
+}
+
+/** For "No" and "Only through", returns until when the actor could read the server's memory, if it ever could. */
+export function inUseNotes(
+  actor: Actor,
+  { level, judged }: Standing,
+  periods: readonly AccessPeriod[],
+): readonly string[] {
+  const last = periods.findLast(({ partiesWithAccess }) =>
+    partiesWithAccess.some((party) => actor.parties.includes(party)),
+  );
+  if (last === undefined || !isSafe(level)) return [];
+  const until = last.to === undefined ? 'now' : toIsoTime(last.to);
+  return [`Until ${until}, ${nameOfActor(judged, actor)} could see any data that was in use on the server.`];
 }

@@ -5,75 +5,93 @@
  */
 
 import { nearest } from '../../core/did-you-mean.ts';
-import { type Actor, actorsOf, UNDECLARED_LAW } from '../actors.ts';
+import { parseLaw, unknownLaw } from '../../core/laws.ts';
+import { type Actor, actorsOf, governmentUnder, UNDECLARED_LAW } from '../actors.ts';
 import { assumed, withBasis } from '../basis.ts';
 import { ANYBODY } from '../collect/names.ts';
-import { type Facts, type FactWithoutBasis, factsOfKind } from '../facts.ts';
-import { type Judged, judge, type Subject } from '../judge.ts';
+import { type Fact, type Facts, type FactWithoutBasis, factsOfKind, TENANT } from '../facts.ts';
+import type { Judged, Subject } from '../judge.ts';
 import { SubjectError } from '../report/found-subject.ts';
-import {
-  actorWords,
-  capitalize,
-  joinWords,
-  partyNames,
-  UNDECLARED_AUTHORITY,
-} from '../report/party-names.ts';
-import { declaredLaws, partiesUnderLaw } from '../rules/authority.ts';
-import { areSeparate } from './jurisdictions.ts';
+import { actorWords, joinWords, OPERATOR_AS_ONE, partyNames, partyWords } from '../report/party-names.ts';
+import { declaredLaws } from '../rules/authority.ts';
+import { type Evidence, Ladder, withFacts } from './ladder.ts';
+import { jointActor, jointGroups, mainParties } from './main-parties.ts';
 
-export const UNDER_EVERY_LAW = 'Parties with no declared jurisdiction are assumed to be under every law.';
+const UNDER_EVERY_LAW = 'Parties with no declared law are assumed to be under every law.';
 
 export interface FoundActors {
-  readonly facts: Facts;
-  readonly judged: Judged;
-  /** Has several entries if the name is a kind that several parties share. */
+  readonly ladder: Ladder;
+  /** Has at least one entry, and several if the name is a kind that several parties share. */
   readonly actors: readonly Actor[];
+  /** The facts that the question adds, such as a hosting company. */
+  readonly supposed: readonly Fact[];
   /** Notes about the party that the answer is about. */
   readonly notes: readonly string[];
-  /** A warning, set if no party is declared to be under the requested law. A misspelled law must not yield "no". */
-  readonly unsure?: string;
 }
 
 /** Returns the actors that `who` names. If there are none, it throws a SubjectError that suggests valid names. */
-export function findActors(
-  facts: Facts,
-  subject: Subject,
-  who: string,
-  judged = judge(facts, subject),
-): FoundActors {
-  const all = actorsOf(judged);
-  const name = normalizeName(who === 'any other authority' ? UNDECLARED_AUTHORITY : who);
+export function findActors(evidence: Evidence, subject: Subject, who: string): FoundActors {
+  const ladder = new Ladder(evidence, subject);
+  const name = normalizeName(who);
   const kinds = kindsCalled(name);
+  const found = actorsCalled(ladder.judged, name, kinds);
+  const supposed = supposition(
+    found.length === 0 ? kinds : found.map(({ kind }) => kind),
+    found,
+    evidence.facts,
+  );
+  if (supposed === undefined)
+    return {
+      ladder,
+      supposed: [],
+      ...(found.length > 0 ? { actors: found, notes: [] } : otherActors(ladder.judged, who)),
+    };
+  const more = withBasis(assumed('the question'), ...supposed.facts);
+  const again = new Ladder(
+    withFacts(evidence, (facts) => [...facts, ...more]),
+    subject,
+  );
+  const ids = [...found.map(({ id }) => id), ...supposed.parties];
+  const actors = actorsOf(again.judged).filter(({ id }) => ids.includes(id));
+  return { ladder: again, actors, supposed: more, notes: [supposed.note] };
+}
+
+/** Returns the parties with this name or, if there are none, those of these kinds. Governments are not among them. */
+function actorsCalled(judged: Judged, name: string, kinds: readonly string[]): readonly Actor[] {
+  const all = [
+    ...jointGroups.map((group) => jointActor(judged, group)),
+    ...actorsOf(judged).filter(({ kind }) => kind !== 'authority'),
+  ];
   const byName = all.filter(
     (actor) =>
       normalizeName(actor.id) === name || (name.endsWith(')') && normalizeName(actorWords(actor)) === name),
   );
-  const found = byName.length > 0 ? byName : all.filter(({ kind }) => kinds.includes(kind));
-  const law = found.length === 0 ? lawIn(name) : undefined;
-  if (law !== undefined) return { facts, judged, ...authority(judged, all, law) };
-  const supposed = supposition(found.length === 0 ? kinds : found.map(({ kind }) => kind), found, facts);
-  if (supposed === undefined && found.length === 0) {
-    if (name === ANYBODY) return { facts, judged, actors: [outsider(ANYBODY)], notes: [] };
-    if (kinds.includes('host-provider')) return { facts, judged, ...declaredProviders(judged, all) };
-    throw unknownActor(who, all);
-  }
-  if (supposed === undefined) return { facts, judged, actors: found, notes: [] };
-  const more = [...facts.facts, ...withBasis(assumed('the question'), ...supposed.facts)];
-  const again = judge({ at: facts.at, facts: more }, subject);
-  const ids = [...found.map(({ id }) => id), ...supposed.parties];
-  const actors = actorsOf(again).filter(({ id }) => ids.includes(id));
-  return { facts: { at: facts.at, facts: more }, judged: again, actors, notes: [supposed.note] };
+  return byName.length > 0 ? byName : all.filter(({ kind }) => kinds.includes(kind));
+}
+
+type Named = Pick<FoundActors, 'actors' | 'notes'>;
+
+/** Finds the actors that no party of the facts is named after. */
+function otherActors(judged: Judged, who: string): Named {
+  const name = normalizeName(who);
+  const [kinds, law, all] = [kindsCalled(name), lawIn(name), actorsOf(judged)];
+  if (law !== undefined) return governments(judged, law);
+  if (name === ANYBODY) return { actors: [outsider(ANYBODY)], notes: [] };
+  if (kinds.includes('host-provider')) return declaredProviders(judged, all);
+  const you = all.filter(({ kind }) => kind === TENANT);
+  if (kinds.includes(OPERATOR_AS_ONE) && you.length > 0)
+    return { actors: you, notes: ['You run this server.'] };
+  throw unknownActor(who, [...mainParties(judged), ...all]);
 }
 
 /** An actor that has only what anybody has. */
 const outsider = (id: string): Actor => ({ id, kind: id, parties: [], isOperators: false });
 
 /** Returns the providers of the machines. If those are the administrators themselves, there is no hosting company. */
-function declaredProviders(
-  { world, parties }: Judged,
-  all: readonly Actor[],
-): Omit<FoundActors, 'facts' | 'judged'> {
-  const others = world.each('provider').filter(({ party }) => parties.kind(party) !== 'root');
+function declaredProviders({ world, parties }: Judged, all: readonly Actor[]): Named {
+  const others = world
+    .each('provider')
+    .filter(({ party }) => !['root', TENANT].includes(parties.kind(party)));
   const actors = all.filter(({ id }) => others.some(({ party }) => party === id));
   if (actors.length > 0) return { actors, notes: [] };
   return {
@@ -103,46 +121,29 @@ export const isActorKind = (who: string): boolean => kindsCalled(normalizeName(w
 
 const AUTHORITY = /^(?:authority|authorities|government|court|police|agency|state)$/;
 const lawForms = [
-  /^(?<noun>\w+) under the law of (?<law>.+)$/,
+  /^(?<noun>\w+) (?:under the law of|in the|of the|of) (?<law>.+)$/,
   /^(?<noun>\w+) under (?<law>.+?)(?: law)?$/,
   /^(?<noun>authority): ?(?<law>.+)$/,
   /^(?:(?<law>.+) )?(?<noun>\w+)$/,
 ];
 
-/** Extracts `us` from `authority under us law`. Returns '' for any authority, and undefined for other names. */
+/** Extracts `us` from `us government`. Returns '' for any government, and undefined for other names. */
 function lawIn(name: string): string | undefined {
   for (const form of lawForms) {
     const { noun = '', law = '' } = form.exec(name)?.groups ?? {};
-    if (AUTHORITY.test(noun)) return law === 'any' ? '' : law;
+    if (AUTHORITY.test(noun)) return law === 'any' ? '' : law === 'any other' ? UNDECLARED_LAW : law;
   }
   return undefined;
 }
 
-function authority(
-  judged: Judged,
-  all: readonly Actor[],
-  asked: string,
-): Omit<FoundActors, 'facts' | 'judged'> {
-  const authorities = all.filter(({ kind }) => kind === 'authority');
-  const undeclared = authorities.filter(({ id }) => id === `authority:${UNDECLARED_LAW}`);
-  const counted = undeclared.length === 0 ? [] : [UNDER_EVERY_LAW];
-  if (asked === '') return { actors: authorities, notes: counted };
-  const declared = declaredLaws(judged.world);
-  const known = declared.find((law) => normalizeName(law) === asked);
-  const law = known ?? (asked.length <= 3 ? asked.toUpperCase() : capitalize(asked));
-  const actor = authorityUnder(judged, law);
-  const isUnsure = known === undefined && !declared.every((other) => areSeparate(asked, other));
-  const none = `Nobody is declared to be under ${law} law; the declared jurisdictions are ${joinWords(declared)}.`;
-  return { actors: [actor], notes: counted, ...(isUnsure && { unsure: none }) };
+/** An unknown law is refused, because a misspelled one must not yield "No". */
+function governments(judged: Judged, asked: string): Named {
+  const law = asked === UNDECLARED_LAW ? asked : parseLaw(asked);
+  if (law === undefined && asked !== '') throw new SubjectError(unknownLaw(asked));
+  const laws = law === undefined ? [...declaredLaws(judged.world), UNDECLARED_LAW] : [law];
+  const notes = governmentUnder(judged, UNDECLARED_LAW).parties.length > 0 ? [UNDER_EVERY_LAW] : [];
+  return { actors: laws.map((each) => governmentUnder(judged, each)), notes };
 }
-
-/** Returns the authority under a law: an actor made up of all the parties that it can compel. */
-export const authorityUnder = ({ world, parties }: Judged, law: string): Actor => ({
-  id: `authority:${law}`,
-  kind: 'authority',
-  parties: partiesUnderLaw(world, law).filter((party) => !parties.isSupposed(party)),
-  isOperators: false,
-});
 
 interface Supposition {
   readonly parties: readonly string[];
@@ -192,7 +193,7 @@ function supposition(
 }
 
 function unknownActor(who: string, all: readonly Actor[]): SubjectError {
-  const names = [...new Set([...all.map(actorWords), partyNames['host-provider'].called])];
+  const names = [...new Set([...all.map(actorWords), partyWords('host-provider')])];
   // Short names get no suggestion, because changing two letters gives an unrelated name.
   const [best] = who.length < 4 ? [] : nearest(normalizeName(who), names.map(normalizeName));
   if (best !== undefined)
@@ -200,6 +201,6 @@ function unknownActor(who: string, all: readonly Actor[]): SubjectError {
       `nobody here is called ${JSON.stringify(who)}. Did you mean ${JSON.stringify(best)}?`,
     );
   return new SubjectError(
-    `nobody here is called ${JSON.stringify(who)}. Ask about ${joinWords(names, 'or')}; or about an authority under a law, such as "US authority"`,
+    `nobody here is called ${JSON.stringify(who)}. Ask about ${joinWords(names, 'or')}; or about a government, such as "US government"`,
   );
 }

@@ -1,25 +1,17 @@
 /** The table of remedies: the steps of each, and what they change. advice.ts chooses among them. */
 
 import { quoteForShell } from '../../core/printable.ts';
-import { assumed, withBasis } from '../basis.ts';
 import type { Cuts, Permit } from '../collect/access-path.ts';
 import type { Collected } from '../collect/collector.ts';
 import type { KeyHistory } from '../collect/key-history.ts';
-import {
-  COMMAND,
-  credentialName,
-  FRONT,
-  kmsUserName,
-  SECRETS_FOLDER,
-  SESSION_KEY,
-  unlockName,
-} from '../collect/names.ts';
+import { COMMAND, credentialName, SECRETS_FOLDER, SESSION_KEY } from '../collect/names.ts';
 import type { Credentials, Machine } from '../collect/sources.ts';
-import { CLEAR, type Fact, factsOfKind, TENANT } from '../facts.ts';
+import { CLEAR, type Fact, factsOfKind } from '../facts.ts';
 import { trackedSecrets } from '../inventory.ts';
 import type { FoundSubject } from '../report/found-subject.ts';
-import { NEW_KEY, NEW_MATERIAL, NEW_STORE, newClusters, newMaterial } from '../what-if.ts';
-import { isOpenSeal, keepSealOffDisk } from './seal-remedy.ts';
+import { type Way, wayNamed, ways } from '../ways.ts';
+import { heldByTenant, NEW_KEY, NEW_MATERIAL, tenantsIn } from '../what-if.ts';
+import { keepSealOffDisk } from './seal-remedy.ts';
 
 export interface Remedy {
   readonly what: string;
@@ -40,7 +32,6 @@ export interface Situation {
   readonly isForTenant: boolean;
 }
 
-const supposed = assumed('the remedy that is tried');
 const REVOKE_SESSIONS = 'lockholm domain revoke-sessions --yes';
 
 /** Tenants choose names and Sids, so every value in a command is quoted. */
@@ -102,14 +93,10 @@ export function remediesInPlace(situation: Situation): readonly Remedy[] {
     const isExposure = (fact: Fact) => fact.fact === 'ever' && fact.material === secret;
     return facts.some(isExposure) ? [{ what, steps, changeFacts: without(isExposure) }] : [];
   };
-  const byOperator = [...onTheMachine, keepSealOffDisk(situation.machine)];
-  const machine = situation.isForTenant ? byOperator.map(leaveToOperator) : byOperator;
+  const byOperator = [moveCredentials, keepSealOffDisk(situation.machine)];
   return [
-    ...machine.slice(0, 2),
-    ...detachVolumes(situation),
-    ...disconnectStores(situation),
     ...removeCopies(situation),
-    ...machine.slice(2),
+    ...(situation.isForTenant ? byOperator.map(leaveToOperator) : byOperator),
     ...moveSavedSecrets(situation),
     ...declareSoleHolder(facts),
     ...ifExposed(credentialName(found.account), trackedSecrets['access-key-secret'].endedBy, [
@@ -130,43 +117,13 @@ const leaveToOperator = (remedy: Remedy): Remedy => ({
   ),
 });
 
-const onTheMachine: readonly Remedy[] = [
-  {
-    what: 'rent a machine whose memory its provider cannot read',
-    steps: ['Move the server to a confidential virtual machine, and declare the fact sealedmem for it.'],
-    changeFacts: (facts) => [
-      ...facts,
-      ...factsOfKind(facts, 'provider').flatMap(({ host }) =>
-        withBasis(supposed, { fact: 'sealedmem', host }),
-      ),
-    ],
-  },
-  {
-    what: 'let no new software start without your consent',
-    steps: ['Pin the release, and declare the fact chooses with the mode tenant.'],
-    // Root can replace the program whatever is agreed.
-    changeFacts: (facts) =>
-      facts.map((fact) =>
-        fact.fact === 'chooses' && fact.basis.basis !== 'enforced' ? { ...fact, mode: 'tenant' } : fact,
-      ),
-  },
-  {
-    what: 'move the credentials file out of the data folder',
-    steps: ['mv DATA_FOLDER/credentials REMOVABLE_DISK/'],
-    changeFacts: without(
-      (fact) => fact.fact === 'stored' && fact.under === CLEAR && fact.secret.startsWith(credentialName('')),
-    ),
-  },
-  {
-    what: 'take the seal out of the machine after each start',
-    steps: [
-      'Move the seal to a removable disk, restart the server with --seal and its path, and remove the disk.',
-      'lockholm custody declare --seal KEEPER',
-      'lockholm reload',
-    ],
-    changeFacts: without(isOpenSeal),
-  },
-];
+const moveCredentials: Remedy = {
+  what: 'move the credentials file out of the data folder',
+  steps: ['mv DATA_FOLDER/credentials REMOVABLE_DISK/'],
+  changeFacts: without(
+    (fact) => fact.fact === 'stored' && fact.under === CLEAR && fact.secret.startsWith(credentialName('')),
+  ),
+};
 
 function moveSavedSecrets({ collected: { holdings } }: Situation): readonly Remedy[] {
   const saved = holdings
@@ -187,44 +144,6 @@ function moveSavedSecrets({ collected: { holdings } }: Situation): readonly Reme
       ),
     },
   ];
-}
-
-function detachVolumes({ found: { disk }, collected }: Situation): readonly Remedy[] {
-  const steps = collected.relatives
-    .filter(({ attachment, account }) => attachment && account === disk?.account)
-    .map(({ region, id }) => sh`aws ec2 detach-volume --region ${region} --volume-id ${id}`);
-  if (disk === undefined || steps.length === 0) return [];
-  return [
-    {
-      what: 'detach the volume',
-      steps,
-      changeSubject: (found) => ({ ...found, disk: { ...disk, supposed: 'detached' } }),
-    },
-  ];
-}
-
-/** Removes what a connected key store accepts for its keys. A backup can still be restored. */
-const withoutStore = (id: string, keys: readonly string[]) =>
-  without((fact) => {
-    if (fact.fact !== 'accepts' && fact.fact !== 'passes') return false;
-    const isThroughFront = fact.process === FRONT && keys.includes(fact.key);
-    if (fact.fact === 'passes') return isThroughFront;
-    return (
-      fact.credential === kmsUserName(id) || (isThroughFront && !fact.credential.startsWith(unlockName('')))
-    );
-  });
-
-function disconnectStores({ collected: { holdings } }: Situation): readonly Remedy[] {
-  const connected = holdings.filter(({ cluster }) => cluster.store?.isConnected);
-  return [...Map.groupBy(connected, ({ cluster }) => cluster.store?.id ?? '')].map(([id, held]) => {
-    const keys = held.map(({ key }) => key.nameInFacts);
-    const region = held[0]?.key.name?.region ?? '';
-    return {
-      what: trackedSecrets['store-credential'].endedBy,
-      steps: [sh`aws kms disconnect-custom-key-store --region ${region} --custom-key-store-id ${id}`],
-      changeFacts: withoutStore(id, keys),
-    };
-  });
 }
 
 /** Removes the copies of objects under their earlier keys, and those of deleted key material. */
@@ -283,18 +202,6 @@ function replaceBackups({ backups: groups }: Collected): readonly string[] {
   ];
 }
 
-const tenantsIn = (facts: readonly Fact[]): readonly string[] =>
-  factsOfKind(facts, 'party').flatMap(({ party, kind, owner }) =>
-    kind === 'tenant' && owner === TENANT ? party : [],
-  );
-
-const heldByTenant = (materials: readonly string[]) => (facts: readonly Fact[]) => [
-  ...facts,
-  ...tenantsIn(facts).flatMap((party) =>
-    materials.flatMap((material) => withBasis(supposed, { fact: 'sole', party, material })),
-  ),
-];
-
 function declareSoleHolder(facts: readonly Fact[]): readonly Remedy[] {
   const materials = factsOfKind(facts, 'came').flatMap(({ material, from }) =>
     from === 'outside' ? material : [],
@@ -315,16 +222,17 @@ function declareSoleHolder(facts: readonly Fact[]): readonly Remedy[] {
 
 /** Replaces the subject's keys by one that is created now. Its bucket, the parties and their past stay as they are. */
 const underNewKey =
-  (at: string, cluster?: typeof newClusters.own) =>
+  (at: string, way: Way) =>
   (found: FoundSubject): FoundSubject => {
     const key: KeyHistory = {
       nameInFacts: NEW_KEY,
       account: found.account,
-      materials: [newMaterial(found.account, Date.parse(at), cluster)],
+      materials: [way.material(found.account, Date.parse(at))],
     };
     const subject = 'key' in found.subject ? { key: key.nameInFacts } : found.subject;
     const disk = found.disk && { ...found.disk, supposed: 'replaced' as const };
-    return { ...found, disk, subject, keys: [key], materials: [NEW_MATERIAL], earlier: [] };
+    const supposed = found.supposed?.isOnOwnServer ? { isOnOwnServer: true } : way.supposed;
+    return { ...found, disk, subject, keys: [key], materials: [NEW_MATERIAL], earlier: [], supposed };
   };
 
 const moveData = ({ found: { kind, name, disk }, collected }: Situation): readonly string[] =>
@@ -342,33 +250,28 @@ const moveData = ({ found: { kind, name, disk }, collected }: Situation): readon
         ...replaceBackups(collected),
       ];
 
-export const newKeyHere = (situation: Situation): Remedy => ({
-  what: trackedSecrets['key-material'].endedBy,
-  steps: ['lockholm key create NEW_KEY', ...moveData(situation)],
-  changeSubject: underNewKey(situation.collected.facts.at),
-});
+const MOVE_TO_OWN_SERVER = 'Copy the data to that server, and delete it here.';
 
-/** Puts the HSMs' administrator and users under the tenant's laws, unless theirs are declared. */
-function withHsmUsersAtHome(facts: readonly Fact[]): readonly Fact[] {
-  const laws = factsOfKind(facts, 'law');
-  const home = laws.filter(({ party }) => tenantsIn(facts).includes(party));
-  const added = factsOfKind(facts, 'party')
-    .filter(({ kind }) => kind === 'hsm-administrator' || kind === 'crypto-user')
-    .filter(({ party }) => !laws.some((declared) => declared.party === party))
-    .flatMap(({ party }) => home.flatMap(({ law }) => withBasis(supposed, { fact: 'law', party, law })));
-  return [...facts, ...added];
-}
-
-export const newKeyInOwnHsms = (situation: Situation): Remedy => ({
-  what: 'encrypt under a new key in HSMs on a machine of your own, and disconnect them when nobody needs the data',
-  steps: [
-    'Run lockholm hsm-host on your machine, and declare that it is yours: docs/use/hsms-on-your-machine.md. Create the key store from there. Choose an HSM administrator and users who are under no other law than you, and declare their jurisdiction.',
-    'lockholm key-store create NEW_STORE',
-    'Move its secrets off that machine, and record that with the command that it prints.',
-    'lockholm key create NEW_KEY --key-store NEW_STORE',
-    ...moveData(situation),
-    'lockholm key-store disconnect NEW_STORE',
+/** The words for a move of existing data, and for the choice of a way before there is any. */
+const moves = {
+  'customer-key': [trackedSecrets['key-material'].endedBy, 'use a new key'],
+  'own-hsms': [
+    'encrypt the data again under a key in HSMs on your own machine',
+    'use a key in HSMs on your own machine',
   ],
-  changeSubject: underNewKey(situation.collected.facts.at, newClusters.own),
-  changeFacts: (facts) => withHsmUsersAtHome(withoutStore(NEW_STORE, [NEW_KEY])(facts)),
-});
+  'own-server': [
+    'move this server to your own machine, and encrypt the data again',
+    'run Lockholm on your own machine, in front of the provider’s bucket',
+  ],
+} as const;
+
+/** Returns the remedy that encrypts the data again in another way. */
+export function moveTo(id: keyof typeof moves, situation: Situation): Remedy {
+  const isNew = wayNamed(situation.found.name) !== undefined;
+  const copying = id === 'own-server' ? [MOVE_TO_OWN_SERVER] : moveData(situation);
+  return {
+    what: moves[id][isNew ? 1 : 0],
+    steps: [...ways[id].steps, ...(isNew ? [] : copying)],
+    changeSubject: underNewKey(situation.collected.facts.at, ways[id]),
+  };
+}

@@ -7,7 +7,7 @@ import { CLEAR, type Fact, type FactOf } from '../facts.ts';
 const ON_EVERY_NODE =
   'Do so on every node, and then rotate the seal. Until then, each seal that a node has had still counts.';
 
-export const isOpenSeal = (fact: Fact): fact is FactOf<'stored'> =>
+const isOpenSeal = (fact: Fact): fact is FactOf<'stored'> =>
   fact.fact === 'stored' &&
   fact.under === CLEAR &&
   (fact.secret === SEAL || fact.secret.startsWith(`${SEAL}:`));

@@ -183,6 +183,11 @@ export class Collector {
     return new Collector(sources, { ...read, accounts: new Map(accounts.map((each) => [each.id, each])) });
   }
 
+  /** Returns a collector that shares all data with this one, but reads other HSMs. */
+  withHsms(hsm: Sources['hsm']): Collector {
+    return new Collector({ ...this.#sources, hsm }, this.#common);
+  }
+
   get callers(): Callers {
     return this.#common.callers;
   }

@@ -1,7 +1,8 @@
 /** The findings and the overview table of the HTML report. */
-import { namesOf } from '../report/answer-rows.ts';
+
+import type { CompareEncryptionResponse } from '../../core/shapes/lockholm.ts';
+import { rowSpanOf } from '../merged-cells.ts';
 import { findingsOf } from '../report/findings.ts';
-import { summary } from '../report/headline.ts';
 import {
   assumptionNotes,
   COST_HEAD,
@@ -9,10 +10,24 @@ import {
   type OverviewRow,
   overviewOf,
 } from '../report/overview.ts';
+import { namesOf } from '../report/party-names.ts';
 import type { SubjectReport } from '../report/report.ts';
 import { shortName } from '../report/words.ts';
 import { type Html, html } from './escape.ts';
-import { tones } from './tone.ts';
+import { ratingCell } from './subject.ts';
+
+/** Renders the ways to encrypt, with equal cells merged. */
+export function comparison({ Parties, Ways }: CompareEncryptionResponse): Html {
+  const rows = Ways.map(({ Name, About, Ratings }, row) => {
+    const cells = Ratings.flatMap(({ Level, Answer, How }, column) => {
+      const span = rowSpanOf(Ways, row, column);
+      return span === 0 ? [] : ratingCell({ level: Level, answer: Answer, how: How }, '', span);
+    });
+    return html`<tr><th scope="row">${Name}<br><span class="soft">${About}</span></th>${cells}</tr>\n`;
+  });
+  return html`<div class="wide"><table><thead><tr><th scope="col">Way to encrypt</th>${Parties.map(({ Name, Role }) => html`<th scope="col">${Name}<br><span class="note">${Role}</span></th>`)}</tr></thead><tbody>
+${rows}</tbody></table></div>`;
+}
 
 /** Renders the overview, or nothing for fewer than two subjects. `idOf` returns the anchor of a subject's section. */
 export function overview(subjects: readonly SubjectReport[], idOf: (subject: SubjectReport) => string): Html {
@@ -23,7 +38,7 @@ export function overview(subjects: readonly SubjectReport[], idOf: (subject: Sub
       html`<li><a href="#${first ? idOf(first) : ''}"><b>${title}</b></a>: ${text}</li>\n`,
   );
   return html`<section>${findings.length === 0 ? '' : html`<h2>Findings</h2><ol class="findings">${findings}</ol>`}
-<p class="answer">${summary(subjects)}</p><p class="soft">${costSentence(subjects)}</p>
+<p class="soft">${costSentence(subjects)}</p>
 <h2>At a glance</h2><div class="wide"><table class="stacked"><thead><tr><th scope="col">Key, bucket or cluster</th>${[...columns, COST_HEAD].map((name) => html`<th scope="col">${name}</th>`)}</tr></thead><tbody>
 ${rows.map((alike) => row(alike, columns, idOf))}
 </tbody></table></div>${assumptionNotes(subjects).map((note) => html`<p class="soft">${note}</p>`)}</section>`;
@@ -40,9 +55,7 @@ function row(
   return html`<tr><th scope="row">${link}<br><span class="soft">${arrangement}</span></th>${answers.map(
     (answer, i) => {
       const label = columns[i] ?? '';
-      return answer === undefined
-        ? html`<td data-label="${label}">–</td>`
-        : html`<td class="verdict ${tones[answer.ability]}" data-label="${label}">${answer.words}</td>`;
+      return answer === undefined ? html`<td data-label="${label}">–</td>` : ratingCell(answer, label);
     },
   )}<td data-label="${COST_HEAD}">${cost}</td></tr>\n`;
 }

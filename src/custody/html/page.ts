@@ -1,4 +1,6 @@
 /** The custody report as an HTML page. */
+
+import type { CompareEncryptionResponse } from '../../core/shapes/lockholm.ts';
 import { crosswalk } from '../report/crosswalk.ts';
 import { findingsOf } from '../report/findings.ts';
 import { legend, notices, receivers, validity } from '../report/footer.ts';
@@ -6,17 +8,17 @@ import { groupAlike } from '../report/overview.ts';
 import type { Report } from '../report/report.ts';
 import { assumedWords, before, HOW_TO_DECLARE, shortName, supposition, UNDECLARED } from '../report/words.ts';
 import { type Html, html } from './escape.ts';
-import { overview } from './overview.ts';
+import { comparison, overview } from './overview.ts';
 import { pathPictures } from './picture.ts';
 import { style } from './style.ts';
 import { figureList, folded, list, subjectSection } from './subject.ts';
 
-/** Renders a self-contained document, without scripts or external fonts and images. */
-export function reportPage(report: Report): string {
+/** Renders a self-contained document, without scripts or external fonts and images. It begins with `ways`. */
+export function reportPage(report: Report, ways?: CompareEncryptionResponse): string {
   const { subjects, omitted, declared, cost, host, validAt } = report;
   const [only, ...others] = subjects;
-  const what = only === undefined || others.length > 0 ? 'it' : shortName(only);
-  const title = `Who can read ${what}${report.stopped ? ' once it is stopped' : ''}?`;
+  const what = only === undefined || others.length > 0 || ways ? 'your data' : shortName(only);
+  const title = `Can they read ${what} without you${report.stopped ? ', once the server is stopped' : ''}?`;
   const sections = groupAlike(subjects);
   const idOf = (subject: (typeof subjects)[number]) =>
     `subject-${sections.findIndex((each) => each.includes(subject)) + 1}`;
@@ -27,6 +29,7 @@ export function reportPage(report: Report): string {
 <body><header><h1>${title}</h1><p class="soft">${host}, ${dateOf(validAt.time)}. Confidential.</p>
 ${report.warnings.map((warning) => html`<p class="warning">${warning}</p>\n`)}${supposition(report).map((line) => html`<p>${line}</p>`)}</header>
 <main>
+${ways ? comparison(ways) : ''}
 ${overview(subjects, idOf)}
 ${easiestPath(report)}
 ${subjects.length > 1 ? html`<h2>In detail</h2>` : ''}

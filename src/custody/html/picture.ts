@@ -1,47 +1,32 @@
 /** Draws the paths from parties to the data as chains of boxes, from top to bottom because ARNs are long. */
 
 import type { Step } from '../../core/shapes/lockholm.ts';
-import { actorsOf } from '../actors.ts';
-import { ANYBODY } from '../collect/names.ts';
-import { explain } from '../explain.ts';
-import { judge } from '../judge.ts';
-import { namesOf } from '../report/answer-rows.ts';
-import { capitalize, joinWords, partyWords, tenantKinds } from '../report/party-names.ts';
-import { abilities, readAccessOf } from '../report/read-access.ts';
+import { Ladder, pathOf } from '../ask/ladder.ts';
+import { mainParties, nameOfActor } from '../ask/main-parties.ts';
+import { compareLevels } from '../levels.ts';
+import { capitalize, joinWords, partyWords } from '../report/party-names.ts';
 import type { SubjectReport } from '../report/report.ts';
 import { pathSteps } from '../sentences.ts';
 import { type Html, html } from './escape.ts';
-import { tones } from './tone.ts';
 
-/** Returns one picture for each different path, the easiest first. `what` labels the data. */
+/** Returns one picture for each different path of the main parties, the easiest first. `what` labels the data. */
 export function pathPictures(subject: SubjectReport, at: string, what: string): readonly Html[] {
-  const judged = judge({ at, facts: subject.facts }, subject.judged);
-  const found = actorsOf(judged).flatMap((actor) => {
-    const cells = subject.rows.find((row) => row.actor.id === actor.id)?.cells;
-    if (cells === undefined) return [];
-    if (tenantKinds.includes(actor.kind) && !subject.paths.some(({ party }) => party === actor.id)) return [];
-    const { ability, by } = readAccessOf(cells);
-    if (ability === 'no' || ability === 'not known') return [];
-    const paths = explain(judged, actor, by, ability === 'after restart' ? 'nextStart' : 'now');
-    const path = paths.find(({ brings }) => brings !== 'nothing');
-    return path ? [{ actor, ability, others: path.others, steps: pathSteps(path.step, subject.paths) }] : [];
+  const ladder = new Ladder({ facts: { at, facts: subject.facts } }, subject.judged);
+  const found = mainParties(ladder.judged).flatMap((actor) => {
+    const standing = ladder.own(ladder.withoutYours(actor));
+    const { level } = standing;
+    const path = level === 'no' || level === 'not-known' ? undefined : pathOf(standing);
+    return path ? [{ actor, level, others: path.others, steps: pathSteps(path.step, subject.paths) }] : [];
   });
-  // Outsiders come first, because their access is the least expected.
-  const rank = ({ actor, ability }: (typeof found)[number]) =>
-    actor.id === ANYBODY
-      ? -2
-      : subject.paths.some(({ party }) => party === actor.id)
-        ? -1
-        : abilities.indexOf(ability);
-  found.sort((a, b) => rank(a) - rank(b));
+  // Strangers come first, because their access is the least expected.
+  const isExpected = ({ actor }: (typeof found)[number]) => Number(actor.kind !== 'strangers');
+  found.sort((a, b) => isExpected(a) - isExpected(b) || compareLevels(a.level, b.level));
   const alike = Map.groupBy(found, ({ others, steps }) => JSON.stringify([others, steps]));
   return [...alike.values()].flatMap((same) =>
-    same.slice(0, 1).map(({ actor, ability, others, steps }) => {
-      const who = capitalize(
-        actor.id === ANYBODY ? ANYBODY : namesOf(same.map((each) => partyWords(each.actor.id))),
-      );
+    same.slice(0, 1).map(({ level, others, steps }) => {
+      const who = capitalize(joinWords(same.map(({ actor }) => nameOfActor(ladder.judged, actor))));
       const help = others.length === 0 ? '' : `, with ${joinWords(others.map(partyWords))}`;
-      const end = (text: string) => html`<li class="end ${tones[ability]}"><strong>${text}</strong></li>`;
+      const end = (text: string) => html`<li class="end ${level}"><strong>${text}</strong></li>`;
       return html`<ol class="path">${end(who + help)}${steps.map(box)}${end(what)}</ol>\n`;
     }),
   );

@@ -1,16 +1,15 @@
 /** A subject's section of the page: the answers, followed by collapsed details. */
 
 import type { Figure } from '../cost/cost.ts';
-import { type AnswerRow, answerRows, namesOf } from '../report/answer-rows.ts';
+import { questions } from '../judge.ts';
+import { levelOfVerdict } from '../levels.ts';
 import { findingsOf } from '../report/findings.ts';
-import { adviceHint, headline } from '../report/headline.ts';
-import { abilityOf } from '../report/read-access.ts';
-import type { CellReport, LineageReport, RowReport, SubjectReport } from '../report/report.ts';
-import { cellWords } from '../report/verdict-words.ts';
-import { aboutWords, exposureLines, origins, received, shortName } from '../report/words.ts';
+import { askHint } from '../report/overview.ts';
+import { actorWords, capitalize, namesOf } from '../report/party-names.ts';
+import type { LineageReport, RatedParty, Rating, RowReport, SubjectReport } from '../report/report.ts';
+import { aboutWords, exposureLines, origins, received, shortName, verdictWords } from '../report/words.ts';
 import { type Html, html } from './escape.ts';
 import { pathPictures } from './picture.ts';
-import { tones } from './tone.ts';
 
 /**
  * Renders subjects with the same answers. If there are several sections, each is folded, since the table above
@@ -22,7 +21,7 @@ export function subjectSection(
 ): Html {
   const [subject] = alike;
   if (subject === undefined) return html``;
-  const [answer = '', ...more] = [...headline(subject), ...adviceHint(subject), ...subject.notes];
+  const more = [...askHint(subject), ...subject.notes];
   const about = html`<p class="soft">${aboutWords(subject).join(', ')}</p>`;
   const names = namesOf(alike.map(shortName));
   const [picture = '', ...pictures] = pathPictures(subject, at, names);
@@ -32,12 +31,10 @@ export function subjectSection(
       .slice(0, 1)
       .map(({ title }) => title),
   ]);
-  const body = html`<p class="answer">${answer}</p>
+  const body = html`${answersTable(subject.answers.filter(({ isMain }) => isMain))}
 ${picture}
 ${more.map((line) => html`<p>${line}</p>\n`)}
-<table class="stacked answers"><thead><tr><th scope="col">Who</th><th scope="col">Can read it</th><th scope="col">Who would notice</th></tr></thead><tbody>
-${answerRows(subject.rows).map(answerRow)}
-</tbody></table>
+${folded('All parties', answersTable(subject.answers.filter(({ isMain }) => !isMain)))}
 ${pictures.length === 0 ? '' : folded('The other paths', html`${pictures}`)}
 ${folded('Each question separately', questionsTable(subject))}
 ${alike.map((each) => folded(`History and cost of ${shortName(each)}`, history(each)))}`;
@@ -46,19 +43,29 @@ ${alike.map((each) => folded(`History and cost of ${shortName(each)}`, history(e
     : html`<details class="subject"><summary><b>${names}</b> <span class="soft">${[...tags].join(' · ')}</span></summary><div id="${id}">${body}</div></details>\n`;
 }
 
-const answerRow = ({ who, isOwner, ability, answer, noticed }: AnswerRow): Html =>
-  html`<tr><th scope="row">${who}</th><td class="verdict ${isOwner ? 'own' : tones[ability]}" data-label="can read it">${answer}</td><td${noticed === '' ? html` class="none"` : ''} data-label="who would notice">${noticed}</td></tr>\n`;
+export const ratingCell = ({ level, answer, how }: Rating, label: string, span = 1): Html =>
+  html`<td class="verdict ${level}" rowspan="${span}" data-label="${label}">${answer}<br><span class="note">${how}</span></td>`;
+
+const answersTable = (answers: readonly RatedParty[]): Html =>
+  html`<table class="stacked answers"><thead><tr><th scope="col">Who</th><th scope="col">Can read it without you</th></tr></thead><tbody>
+${answers.map((each) => html`<tr><th scope="row">${each.name}<br><span class="note">${each.role}</span></th>${ratingCell(each, 'can read it')}</tr>\n`)}
+</tbody></table>`;
+
+const HEADS = { M: 'Has the key', U: 'Can use it', P: 'Sees data pass' } as const;
 
 const questionsTable = ({ rows }: SubjectReport): Html =>
-  html`<table class="stacked questions"><thead><tr><th scope="col">Actor name in commands</th><th scope="col">Has the key</th><th scope="col">Can use it</th><th scope="col">Sees data pass</th></tr></thead><tbody>
+  html`<table class="stacked questions"><thead><tr><th scope="col">Who</th>${questions.map((each) => html`<th scope="col">${HEADS[each]}</th>`)}</tr></thead><tbody>
 ${rows.map(questionsRow)}
 </tbody></table>`;
 
-const questionsRow = ({ actor, cells, hint }: RowReport): Html => {
-  const who = actor.parties.join() === actor.id ? [] : [actor.parties.join(', ')];
-  const notes = [...who, ...(hint === undefined ? [] : [hint])];
-  return html`<tr><th scope="row">${actor.id}${notes.map((note) => html`<br><span class="note">${note}</span>`)}</th>${cell('has the key', cells.M)}${cell('can use it', cells.U)}${cell('sees data pass', cells.P)}</tr>\n`;
-};
+function questionsRow({ actor, cells }: RowReport): Html {
+  const verdicts = questions.map(
+    (each) =>
+      html`<td class="verdict ${levelOfVerdict(each, cells[each])}" data-label="${HEADS[each]}">${verdictWords(each, cells)}</td>`,
+  );
+  const yours = actor.kind === 'authority' ? ', with orders to you' : '';
+  return html`<tr><th scope="row">${capitalize(actorWords(actor))}${yours}</th>${verdicts}</tr>\n`;
+}
 
 function history(subject: SubjectReport): Html {
   const { name, account, aliases, lineage, cost, handedOut } = subject;
@@ -67,9 +74,6 @@ ${lineage.map((each) => material(each, exposureLines(subject, each.material)))}
 ${figureList('Cost at list price', cost)}
 ${handedOut === undefined ? html`` : list('Handed out', [`${handedOut.ciphertexts} ciphertexts`, ...handedOut.received.map(received)])}`;
 }
-
-const cell = (label: string, verdict: CellReport): Html =>
-  html`<td class="verdict ${tones[abilityOf(verdict)]}" data-label="${label}">${cellWords(verdict)}</td>`;
 
 function material(lineage: LineageReport, exposed: readonly string[]): Html {
   const { material: id, events, inBackups, outlivedByBackup, sameAs, objects } = lineage;

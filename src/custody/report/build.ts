@@ -2,30 +2,31 @@
 
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { isToBeDeleted, sameMaterial } from '../../services/kms/index.ts';
-import { type Actor, UNDECLARED_LAW } from '../actors.ts';
+import { type Actor, actorsOf, UNDECLARED_LAW } from '../actors.ts';
+import { type Evidence, Ladder } from '../ask/ladder.ts';
+import { rateEverybody } from '../ask/rating.ts';
 import { toIsoTime } from '../basis.ts';
 import type { Collected } from '../collect/collector.ts';
 import type { HsmFacts } from '../collect/hsm-facts.ts';
 import type { KeyHistory, MaterialHistory } from '../collect/key-history.ts';
 import { clusterState, keyStateNow } from '../collect/key-use.ts';
 import { type Figure, hsmCosts, hsmMonth, keyCosts, keyMonth } from '../cost/cost.ts';
-import { type Facts, factsOfKind } from '../facts.ts';
+import { factsOfKind } from '../facts.ts';
 import type { Subject } from '../judge.ts';
-import { custodyTable, exposuresOfSubject, type Table } from '../table.ts';
+import { compareLevels, levelOf } from '../levels.ts';
+import { exposuresOfSubject } from '../table.ts';
 import { verdictGroupOf } from '../verdict-group.ts';
 import { declareLaw } from './assumptions.ts';
-import { cell } from './cell.ts';
 import { diskState } from './disk-subjects.ts';
 import { exposuresOf } from './exposure.ts';
 import type { FoundSubject } from './found-subject.ts';
 import { notesOf } from './notes.ts';
 import { type Group, withExposures } from './packed.ts';
 import type { ArrangementName, LineageReport, SubjectReport } from './report.ts';
-import { weakestFirst } from './verdict-order.ts';
 
 export interface BuildParts {
   readonly rows: Rows;
-  readonly collect: (found: FoundSubject) => Promise<Collected>;
+  readonly collect: (found: FoundSubject) => Promise<Collected & Evidence>;
   readonly hsm: HsmFacts;
   readonly now: number;
   /** Objects by material; undefined where they were not counted. */
@@ -41,8 +42,11 @@ export interface BuildParts {
 export async function subjectReport(found: FoundSubject, parts: BuildParts): Promise<SubjectReport> {
   const { now } = parts;
   const collected = await parts.collect(found);
-  const id = verdictGroupOf(collected.facts.facts, found.subject);
-  const group = parts.groups.get(id) ?? judgedGroup(collected.facts, found.subject);
+  const id = verdictGroupOf(
+    [...collected.facts.facts, ...(collected.factsInUse?.facts ?? [])],
+    found.subject,
+  );
+  const group = parts.groups.get(id) ?? judgedGroup(collected, found.subject);
   parts.groups.set(id, group);
   const exposed = exposuresOf(exposuresOfSubject(collected.facts, found.subject));
   const key = found.kind === 'key' ? found.keys[0] : undefined;
@@ -57,6 +61,7 @@ export async function subjectReport(found: FoundSubject, parts: BuildParts): Pro
     ...(found.disk && { state: diskState(found.disk, found, collected, now) }),
     notes: notesOf(found, collected),
     group: id,
+    ...group,
     rows: withExposures(group.rows, exposed),
     exposed,
     paths: collected.paths.filter(({ origin }) => origin !== found.account),
@@ -64,23 +69,24 @@ export async function subjectReport(found: FoundSubject, parts: BuildParts): Pro
     ...outputCounts(found, collected),
     cost: found.cluster ? hsmCosts(await parts.hsm.hours(found.cluster)) : await costOf(key, parts),
     monthlyUsd: await monthlyCosts(found, parts),
-    facts: group.facts,
-    judged: group.judged,
   };
 }
 
-const judgedGroup = (facts: Facts, judged: Subject): Group => ({
-  judged,
-  facts: facts.facts,
-  rows: weakestFirst(rowsOf(custodyTable(facts, judged))),
-});
-
-const rowsOf = ({ rows }: Table): Group['rows'] =>
-  rows.map(({ actor, cells }) => ({
+function judgedGroup(evidence: Evidence, judged: Subject): Group {
+  const ladder = new Ladder(evidence, judged);
+  const rows = actorsOf(ladder.judged).map((actor) => ({
     actor: { id: actor.id, kind: actor.kind, parties: actor.parties },
-    cells: { M: cell(cells.M, actor), U: cell(cells.U, actor), P: cell(cells.P, actor) },
+    cells: ladder.cellsOf(actor),
     ...(actor.id === `authority:${UNDECLARED_LAW}` ? { hint: lawHint(actor) } : {}),
   }));
+  return {
+    judged,
+    facts: evidence.facts.facts,
+    ...(evidence.factsInUse && { factsInUse: evidence.factsInUse.facts }),
+    answers: rateEverybody(ladder),
+    rows: rows.sort((a, b) => compareLevels(levelOf(a.cells), levelOf(b.cells))),
+  };
+}
 
 const lawHint = ({ parties }: Actor): string =>
   `includes every party with no declared jurisdiction. To get a more exact answer, declare it for each: ${declareLaw(parties[0] ?? '')}`;

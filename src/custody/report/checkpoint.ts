@@ -2,7 +2,6 @@
 import { TlogError } from '../../core/tlog/merkle.ts';
 import { hasCosigned, type LogTree, type WitnessState, witnessName } from '../../platform/audit/log-tree.ts';
 import { toIsoTime } from '../basis.ts';
-import { ONLY_IN_LOG } from './headline.ts';
 import { joinWords } from './party-names.ts';
 import type { Report, ReportCheckpoint } from './report.ts';
 
@@ -62,8 +61,10 @@ export function witnessSentence(validAt: Report['validAt']): string {
   return `${protection} An entry that is dropped before the next checkpoint, or never written, goes unnoticed.`;
 }
 
-/** Adds how far the log can be trusted at `now`, if only the log would show an access. */
-export const noticedWithWitnesses = (noticed: string, log: LogFacts, now: number): string =>
+export const ONLY_IN_LOG = 'Only the server’s own log would show it.';
+
+/** Returns a note on how far the log can be trusted at `now`, if only the log would show an access. */
+export const witnessNotes = (noticed: string, log: LogFacts, now: number): readonly string[] =>
   noticed === ONLY_IN_LOG
-    ? `${noticed} ${witnessSentence({ ...log, time: toIsoTime(now), journalEntries: 0, logHead: '' })}`
-    : noticed;
+    ? [witnessSentence({ ...log, time: toIsoTime(now), journalEntries: 0, logHead: '' })]
+    : [];

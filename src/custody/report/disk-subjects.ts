@@ -8,8 +8,8 @@ import { protectionOf } from '../collect/disks.ts';
 import { keyStateNow } from '../collect/key-use.ts';
 import { UNENCRYPTED } from '../collect/names.ts';
 import { factsOfKind } from '../facts.ts';
-import { namesOf } from './answer-rows.ts';
 import { type FoundSubject, SubjectError } from './found-subject.ts';
+import { namesOf } from './party-names.ts';
 import { diskStates } from './report.ts';
 
 /** Accepts what `findDisk` does. Returns undefined for the name of anything else, and rejects with SubjectError. */

@@ -3,9 +3,8 @@
 import type { AccessPath } from '../collect/access-path.ts';
 import { ANY_ACCOUNT, ANYBODY, credentialName, HIDDEN_ACCOUNT, SEAL, unlockName } from '../collect/names.ts';
 import { CLEAR, type Fact, factsOfKind, TENANT } from '../facts.ts';
-import { namesOf } from './answer-rows.ts';
-import { joinWords, OPERATOR_AS_ONE, partyWords } from './party-names.ts';
-import { readAccessOf } from './read-access.ts';
+import { isYes, levelOf } from '../levels.ts';
+import { joinWords, namesOf, partyWords } from './party-names.ts';
 import { diskStates, type SubjectReport } from './report.ts';
 import { shortName } from './words.ts';
 
@@ -34,7 +33,7 @@ interface Check {
 
 const when = (holds: boolean, text: string): readonly string[] => (holds ? [text] : []);
 
-const operator = (): string => OPERATOR_AS_ONE;
+const provider = (): string => 'provider';
 /** These sentences begin with the party's name. */
 const outsider = ({ rows }: SubjectReport, start: string): string =>
   rows
@@ -64,7 +63,7 @@ const checks: readonly Check[] = [
   },
   {
     title: 'Attached under an unusable key',
-    actor: operator,
+    actor: provider,
     namesAll: true,
     find: ({ state }) =>
       when(
@@ -80,7 +79,7 @@ const checks: readonly Check[] = [
   },
   {
     title: 'Exported from an HSM',
-    actor: operator,
+    actor: provider,
     find: ({ arrangements, kind }) =>
       when(
         kind === 'hsm-key' || arrangements.includes('HSM key exported to KMS'),
@@ -116,7 +115,7 @@ const checks: readonly Check[] = [
   },
   {
     title: 'Destroyed, but in a backup',
-    actor: operator,
+    actor: provider,
     find: ({ lineage }) =>
       when(
         lineage.some((each) => each.outlivedByBackup),
@@ -157,7 +156,7 @@ const isPublic = ({ origin }: AccessPath): boolean => origin === ANYBODY || orig
 const reads = ({ isCertain }: AccessPath): string => (isCertain ? 'can read' : 'may be able to read');
 
 const readers = ({ rows }: SubjectReport): readonly string[] =>
-  rows.filter(({ cells }) => readAccessOf(cells).ability === 'yes').map(({ actor }) => actor.id);
+  rows.filter(({ cells }) => isYes(levelOf(cells))).map(({ actor }) => actor.id);
 
 /** Describes the outsiders who have access through the API. One without a declared law counts as abroad. */
 function sharing(subject: SubjectReport, abroad: boolean): readonly string[] {
@@ -176,7 +175,7 @@ function sharing(subject: SubjectReport, abroad: boolean): readonly string[] {
     const { party } = path;
     // A path may lead to another key with the same material, which does not decrypt this subject's data.
     const row = subject.rows.find(({ actor }) => actor.id === party);
-    if (subject.kind === 'hsm-key' && row && readAccessOf(row.cells).ability === 'no') return [];
+    if (subject.kind === 'hsm-key' && row && levelOf(row.cells) === 'no') return [];
     const laws = lawsOf(party);
     const isAbroad = laws.length === 0 || laws.some((law) => !home.includes(law));
     const under = laws.length === 0 ? 'whose law is not known' : `under ${joinWords(laws)} law`;

@@ -1,27 +1,14 @@
 /** The legend and closing notices, shared by the HTML and terminal reports. */
+import { assumptions, levelStyles, levels, levelWords } from '../levels.ts';
 import { witnessSentence } from './checkpoint.ts';
 import type { Report } from './report.ts';
 import { received } from './words.ts';
 
-export const legend: readonly (readonly [sign: string, meaning: string])[] = [
-  [
-    'has the key',
-    'gets the key material, and so reads everything under it, wherever it is stored, now and later',
-  ],
-  ['can use it', 'can have the key decrypt or sign, for as long as the key is usable'],
-  ['sees data pass', 'sees what is encrypted and decrypted while it watches'],
-  ['yes', 'needs no help'],
-  ['with somebody', 'only together with them'],
-  ['from the next restart on', 'needs no help then, since it chooses the software that starts'],
-  ['not known', 'somebody unknown may have the key: count it as yes'],
-  [
-    'no',
-    'has nothing that would help, or every recorded copy is destroyed; a copy that was never recorded is not excluded',
-  ],
-];
+export const legend = levels.map((level) => [levelWords(level), levelStyles[level].meaning] as const);
 
 export const notices: readonly string[] = [
-  'The answers say what is technically possible, on the stated facts at the stated time. They say nothing of what a law permits or compels: no legal advice, and no finding that a supplementary measure is effective.',
+  ...assumptions,
+  'This report is no legal advice, and no finding that a supplementary measure is effective.',
   'Copies that are on no record here, such as snapshots of the disk, are assumed to be absent.',
   'Moving does not protect existing keys: create new ones and re-encrypt.',
   'Confidential: it names people and the easiest ways in.',

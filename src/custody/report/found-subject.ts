@@ -27,6 +27,15 @@ export interface FoundSubject extends Question {
   /** The materials under which the objects of a bucket are encrypted, or a single object. */
   readonly under: readonly ObjectsUnder[];
   readonly cluster?: ClusterRecord;
+  /** The changes that a question or a remedy supposes, besides those to `keys`. */
+  readonly supposed?:
+    | {
+        readonly isDisconnected?: boolean;
+        /** Whether you have the only outside copy of a new key. */
+        readonly hasSoleCopy?: boolean;
+        readonly isOnOwnServer?: boolean;
+      }
+    | undefined;
 }
 
 /** A requested subject, actor or question is unknown or ambiguous. The message is meant for the user. */

@@ -4,7 +4,7 @@ import { copiesTopic, IN_PLACE, poolTopic } from '../../platform/audit/views/del
 import { relatedArns } from '../../services/kms/index.ts';
 import { bucketArn } from '../../services/s3/index.ts';
 import { actorsOf } from '../actors.ts';
-import { isNegative } from '../ask/by-path.ts';
+import { Ladder } from '../ask/ladder.ts';
 import { recorded, withBasis } from '../basis.ts';
 import type { Collected, Collector } from '../collect/collector.ts';
 import { disclosedCopyFacts } from '../collect/disclosures.ts';
@@ -14,10 +14,9 @@ import { usedMaterials } from '../collect/objects.ts';
 import type { Sources } from '../collect/sources.ts';
 import { ASK_OPERATOR, type Doubt, NEW_DATA } from '../doubts.ts';
 import { type Fact, factsOfKind } from '../facts.ts';
-import { judge } from '../judge.ts';
+import { isSafe } from '../levels.ts';
 import { type FoundSubject, SubjectError } from './found-subject.ts';
 import type { ReporterParts } from './parts.ts';
-import { readAccessOfActor } from './read-access.ts';
 import { findWithHistory } from './subjects.ts';
 
 /** Each destination costs one evaluation. */
@@ -165,8 +164,8 @@ const unlessRefused = <T>(result: Promise<T>): Promise<T | undefined> =>
 
 /** If a group can read the copy and none of its members can alone, all of them count. */
 function readerFacts({ subject }: FoundSubject, { facts }: Collected, doubt: Doubt): readonly Fact[] {
-  const judged = judge(facts, subject);
-  const able = actorsOf(judged).filter((actor) => !isNegative(readAccessOfActor(judged, actor).ability));
+  const ladder = new Ladder({ facts }, subject);
+  const able = actorsOf(ladder.judged).filter((actor) => !isSafe(ladder.own(actor).level));
   const readers = new Set<string>();
   for (const { parties } of able.toSorted((a, b) => a.parties.length - b.parties.length))
     if (!parties.some((party) => readers.has(party))) for (const party of parties) readers.add(party);

@@ -1,23 +1,22 @@
-/** The overview of a report: all subjects against the main actors, the declared parties and their laws. */
-import { ANYBODY } from '../collect/names.ts';
-import { partyWords, UNDECLARED_AUTHORITY } from './party-names.ts';
-import { type Ability, readAccessOf } from './read-access.ts';
-import type { Report, SubjectReport } from './report.ts';
-import { shortWords } from './verdict-words.ts';
-import { ASSUMES, arrangementWords, mainActors } from './words.ts';
+/** The overview of a report: all subjects against the main parties. */
+import { quoteForShell } from '../../core/printable.ts';
+import { partyGroupValues } from '../../core/shapes/lockholm.ts';
+import { isSafe, worstLevel } from '../levels.ts';
+import type { RatedParty, Report, SubjectReport } from './report.ts';
+import { ASSUMES, arrangementWords } from './words.ts';
 
 export const COST_HEAD = 'a month on AWS';
 
 export interface OverviewRow {
   readonly subjects: readonly SubjectReport[];
   readonly arrangement: string;
-  /** In the order of the columns; absent where the subject has no such actor. */
-  readonly answers: readonly ({ readonly ability: Ability; readonly words: string } | undefined)[];
+  /** In the order of the columns; absent where the subject has no such party. */
+  readonly answers: readonly (RatedParty | undefined)[];
   readonly cost: string;
 }
 
 export interface Overview {
-  /** The actors, by names that `custody ask` accepts. */
+  /** The parties, by names that `custody ask` accepts. */
   readonly columns: readonly string[];
   readonly rows: readonly OverviewRow[];
 }
@@ -25,42 +24,34 @@ export interface Overview {
 /** Returns one row for each set of subjects with the same arrangement and answers. */
 export function overviewOf(subjects: readonly SubjectReport[]): Overview {
   const groups = [...new Map(subjects.map((subject) => [subject.group, subject])).values()];
-  const named = groups
-    .flatMap(({ rows }) => rows.map(({ actor }) => actor))
-    .filter(({ id, kind }) => id === ANYBODY || (id !== kind && id !== UNDECLARED_AUTHORITY))
-    .toSorted((a, b) => Number(a.kind === 'authority') - Number(b.kind === 'authority'));
-  const main = mainActors.filter((id) =>
-    groups.some(({ rows }) => rows.some(({ actor }) => actor.id === id)),
-  );
-  const actors = [...new Set([...main, ...named.map(({ id }) => id)])];
-  const outsiders = new Set(named.flatMap(({ id, kind }) => (kind === 'other-account' ? id : [])));
-  const answers = new Map(
-    groups.map((subject) => [subject.group, actors.map((id) => answerOf(subject, id, outsiders.has(id)))]),
-  );
+  const main = groups
+    .flatMap(({ answers }) => answers.filter(({ isMain }) => isMain))
+    .sort((a, b) => partyGroupValues.indexOf(a.group) - partyGroupValues.indexOf(b.group));
+  const columns = new Map(main.map(({ actor, name }) => [actor, name]));
   const shared = (subject: SubjectReport) => ({
     arrangement: arrangementWords(subject),
-    answers: answers.get(subject.group) ?? [],
+    answers: [...columns.keys()].map((id) => subject.answers.find(({ actor }) => actor === id)),
   });
   const alike = Map.groupBy(subjects, (subject) => JSON.stringify(shared(subject)));
   const rows = [...alike.values()].flatMap((same) =>
     same.slice(0, 1).map((first) => ({ subjects: same, ...shared(first), cost: monthlyCost(same) })),
   );
-  return { columns: actors.map(partyWords), rows };
+  return { columns: [...columns.values()], rows };
+}
+
+/** Names the command that explains the worst answer of a main party, unless all of them are safe. */
+export function askHint({ answers, name }: SubjectReport): readonly string[] {
+  const worst = worstLevel(answers.flatMap(({ isMain, level }) => (isMain ? level : [])));
+  const who = answers.find(({ level }) => level === worst)?.actor ?? '';
+  return isSafe(worst)
+    ? []
+    : [`For the path and the next step: lockholm custody ask ${[who, name].map(quoteForShell).join(' ')}`];
 }
 
 /** Returns the assumptions about single subjects that the overview's answers rest on. */
 export const assumptionNotes = (subjects: readonly SubjectReport[]): readonly string[] => [
   ...new Set(subjects.flatMap(({ notes }) => notes.filter((note) => note.startsWith(ASSUMES)))),
 ];
-
-/** An outsider without a row has what any account or anybody has. */
-function answerOf({ rows }: SubjectReport, id: string, isOutsider: boolean): OverviewRow['answers'][number] {
-  const names = isOutsider ? [id, ...(id.startsWith('account ') ? ['any account'] : []), ANYBODY] : [id];
-  const [cells] = names.flatMap((name) => rows.find(({ actor }) => actor.id === name)?.cells ?? []);
-  if (cells === undefined && isOutsider) return { ability: 'no', words: 'no' };
-  const access = cells && readAccessOf(cells);
-  return access && { ability: access.ability, words: shortWords(access) };
-}
 
 /** A key or HSM that several subjects use counts once. */
 function monthlyCost(subjects: readonly SubjectReport[]): string {

@@ -2,16 +2,14 @@
  * The JSON form of the report (schemas/custody-report.json), which stores shared data once. 10,000 keys of one kind
  * have the same table, and differ only in names, times and history.
  */
-import type { Fact } from '../facts.ts';
-import type { Subject } from '../judge.ts';
+import { Ladder } from '../ask/ladder.ts';
+import { rateEverybody } from '../ask/rating.ts';
 import type { Exposure, LineageReport, Report, RowReport, SubjectReport } from './report.ts';
 
 /** The part of a row that all subjects of a group share. */
 type SharedRow = Omit<RowReport, 'exposed'>;
-export interface Group {
-  /** The first subject of the group: the facts are about it. */
-  readonly judged: Subject;
-  readonly facts: readonly Fact[];
+type SharedMember = 'judged' | 'facts' | 'factsInUse' | 'answers';
+export interface Group extends Pick<SubjectReport, SharedMember> {
   readonly rows: readonly SharedRow[];
 }
 
@@ -25,8 +23,7 @@ type Run = readonly [first: string, last: string];
 interface PackedLineage extends Omit<LineageReport, 'inBackups'> {
   readonly inBackups: readonly Run[];
 }
-export interface PackedSubject
-  extends Omit<SubjectReport, 'rows' | 'facts' | 'judged' | 'exposed' | 'lineage'> {
+export interface PackedSubject extends Omit<SubjectReport, SharedMember | 'rows' | 'exposed' | 'lineage'> {
   readonly exposed: readonly PackedExposure[];
   readonly lineage: readonly PackedLineage[];
 }
@@ -38,9 +35,15 @@ export interface PackedReport extends Omit<Report, 'subjects'> {
 /** Stores the facts and rows of each group once, and compresses lists of backups to ranges. */
 export function packReport({ subjects, ...report }: Report): PackedReport {
   const groups = new Map<string, Group>();
-  for (const { group, judged, facts, rows } of subjects)
+  for (const { group, judged, facts, factsInUse, answers, rows } of subjects)
     if (!groups.has(group))
-      groups.set(group, { judged, facts, rows: rows.map(({ exposed: _, ...row }) => row) });
+      groups.set(group, {
+        judged,
+        facts,
+        ...(factsInUse && { factsInUse }),
+        answers,
+        rows: rows.map(({ exposed: _, ...row }) => row),
+      });
   const order = new Map(report.backups.map(({ id }, index) => [id, index]));
   return {
     ...report,
@@ -50,7 +53,16 @@ export function packReport({ subjects, ...report }: Report): PackedReport {
 }
 
 function packed(subject: SubjectReport, order: ReadonlyMap<string, number>): PackedSubject {
-  const { rows: _rows, facts: _facts, judged: _judged, exposed, lineage, ...own } = subject;
+  const {
+    rows: _rows,
+    facts: _facts,
+    factsInUse: _inUse,
+    answers: _answers,
+    judged: _judged,
+    exposed,
+    lineage,
+    ...own
+  } = subject;
   const together = Map.groupBy(exposed, ({ party: _, ...when }) => JSON.stringify(when));
   return {
     ...own,
@@ -74,14 +86,17 @@ function runsOf(ids: readonly string[], order: ReadonlyMap<string, number>): rea
 }
 
 /** Reverses `packReport`. Throws TypeError if a subject's group is missing. */
-export function unpackReport({ groups, subjects, ...report }: PackedReport): Report {
+export function unpackReport({ groups: packedGroups, subjects, ...report }: PackedReport): Report {
+  const groups = new Map(
+    Object.entries(packedGroups).map(([id, group]) => [id, withAnswers(group, report.validAt.time)]),
+  );
   const ids = report.backups.map(({ id }) => id);
   const places = new Map(ids.map((id, index) => [id, index]));
   const inRun = ([first, last]: Run) => ids.slice(places.get(first), (places.get(last) ?? -1) + 1);
   return {
     ...report,
     subjects: subjects.map(({ exposed: spans, lineage, ...own }) => {
-      const group = groups[own.group];
+      const group = groups.get(own.group);
       if (group === undefined) throw new TypeError(`the report has no group ${own.group}`);
       const exposed = spans.flatMap(({ parties, ...when }) => parties.map((party) => ({ ...when, party })));
       return {
@@ -94,6 +109,12 @@ export function unpackReport({ groups, subjects, ...report }: PackedReport): Rep
     }),
   };
 }
+
+/** Reports that were signed by version 0.2 have verdicts and facts, but no levels. */
+const withAnswers = (group: Group, at: string): Group => ({
+  ...group,
+  answers: group.answers ?? rateEverybody(new Ladder({ facts: { at, facts: group.facts } }, group.judged)),
+});
 
 /** Adds to each actor's row the periods in which its parties could have copied the material. */
 export const withExposures = (

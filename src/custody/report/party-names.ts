@@ -1,11 +1,10 @@
 /** Display names of actors, such as `the hosting company` for the id `host-provider`. */
-import { UNDECLARED_LAW } from '../actors.ts';
+import { lawAdjective, lawName, parseLaw } from '../../core/laws.ts';
+import { type Actor, lawOfGovernment, UNDECLARED_LAW } from '../actors.ts';
 import type { PartyKind } from '../facts.ts';
-import type { RowReport } from './report.ts';
 
 export const OPERATOR_AS_ONE = 'operator-as-one';
-const AUTHORITY = 'authority:';
-export const UNDECLARED_AUTHORITY = `${AUTHORITY}${UNDECLARED_LAW}`;
+export const UNDECLARED_AUTHORITY = `authority:${UNDECLARED_LAW}`;
 
 export interface PartyNames {
   /** The name to show if no party of this kind is declared. */
@@ -22,7 +21,14 @@ const defineNames = (called: string, role: string, ...also: readonly string[]): 
   also,
 });
 
-export const partyNames: Readonly<Record<PartyKind | typeof OPERATOR_AS_ONE, PartyNames>> = {
+/** These actors consist of several parties. */
+type JointKind = typeof OPERATOR_AS_ONE | 'provider' | 'intruder' | 'thief' | 'strangers';
+
+export const partyNames: Readonly<Record<PartyKind | JointKind, PartyNames>> = {
+  provider: defineNames('the provider', 'provider'),
+  intruder: defineNames('an intruder', 'intruder', 'attacker', 'hacker'),
+  thief: defineNames('a thief', 'thief', 'thieves'),
+  strangers: defineNames('strangers', 'stranger', 'other accounts', 'other accounts and strangers'),
   [OPERATOR_AS_ONE]: defineNames(
     'whoever runs this server',
     'runs this server',
@@ -83,7 +89,7 @@ export const partyNames: Readonly<Record<PartyKind | typeof OPERATOR_AS_ONE, Par
   credential: defineNames('an access key of yours', 'access key', 'access key', 'access keys'),
   'other-account': defineNames('another account', 'outsider', 'other account'),
   'former-administrator': defineNames('a former administrator', 'former administrator'),
-  'thief-of-disk': defineNames('a thief of the disk', 'thief of the disk', 'thief', 'disk thief'),
+  'thief-of-disk': defineNames('a thief of the disk', 'thief of the disk', 'disk thief'),
   'thief-of-backup': defineNames(
     'a thief of a backup',
     'thief of a backup',
@@ -114,25 +120,37 @@ export const tenantKinds: readonly string[] = [
 const known = (kind: string): PartyNames | undefined =>
   Object.hasOwn(partyNames, kind) ? partyNames[kind as keyof typeof partyNames] : undefined;
 
-/**
- * Returns a display name, such as `the hosting company` or `an authority under US law`. A declared name is unchanged.
- */
+/** Returns a display name, such as `the hosting company` or `the US government`. A declared name is unchanged. */
 export function partyWords(name: string): string {
-  if (name === UNDECLARED_AUTHORITY) return 'any authority';
-  if (name.startsWith(AUTHORITY)) return `an authority under ${name.slice(AUTHORITY.length)} law`;
-  return known(name)?.called ?? name;
+  const text = lawOfGovernment(name);
+  if (text === undefined) return known(name)?.called ?? name;
+  const law = parseLaw(text);
+  if (law === undefined) return 'a government';
+  if (law === 'EU' || law === 'EEA') return `a government in the ${law}`;
+  const adjective = lawAdjective(law);
+  return adjective === undefined ? `the government of ${lawName(law)}` : `the ${adjective} government`;
 }
 
 /** Like `partyWords`, but adds the role of a declared party: `Acme (hosting company)`. */
-export function actorWords({ id, kind }: Pick<RowReport['actor'], 'id' | 'kind'>): string {
-  const role = id === kind || id.startsWith(AUTHORITY) ? undefined : known(kind)?.role;
+export function actorWords({ id, kind }: Pick<Actor, 'id' | 'kind'>): string {
+  const role = id === kind || kind === 'authority' ? undefined : known(kind)?.role;
   return role === undefined ? partyWords(id) : `${id} (${role})`;
 }
 
-export const capitalize = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
+/** An ARN keeps its case. */
+export const capitalize = (text: string): string =>
+  text.startsWith('arn:') ? text : text.charAt(0).toUpperCase() + text.slice(1);
 
 /** Joins items as an English list: `Ann`, `Ann and Bob`, `Ann, Bob and Cem`. */
 export function joinWords(items: readonly string[], last = 'and'): string {
   const [end = '', ...before] = items.toReversed();
   return before.length === 0 ? end : `${before.toReversed().join(', ')} ${last} ${end}`;
+}
+
+const MAX_NAMES = 3;
+
+/** Joins names and abbreviates a long list: `a, b, c and 77 more`. */
+export function namesOf(names: readonly string[], max = MAX_NAMES): string {
+  const more = names.length - max;
+  return joinWords(more > 1 ? [...names.slice(0, max), `${more} more`] : names);
 }

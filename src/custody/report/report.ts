@@ -1,9 +1,11 @@
 /** The data model of the report (docs/reference/custody.md, "Report"). `--json` prints it in the form defined in packed.ts. */
+import type { PartyGroup } from '../../core/shapes/lockholm.ts';
 import type { NoticedBy, Verdict, Way } from '../answers.ts';
 import type { AccessPath } from '../collect/access-path.ts';
 import type { Cost, Figure } from '../cost/cost.ts';
 import type { Fact } from '../facts.ts';
 import type { Question, Subject } from '../judge.ts';
+import type { Level } from '../levels.ts';
 import type { Assumption } from './assumptions.ts';
 import type { SubjectKind } from './found-subject.ts';
 
@@ -41,6 +43,24 @@ export interface RowReport {
   readonly exposed: readonly Exposure[];
   /** Why the actor includes so many parties, and the declaration that would narrow it down. */
   readonly hint?: string;
+}
+
+export interface Rating {
+  readonly level: Level;
+  /** Such as `Yes, for now` or `Only through 2 custodians`. */
+  readonly answer: string;
+  /** Such as `can use the key`. */
+  readonly how: string;
+}
+
+export interface RatedParty extends Rating {
+  /** A name that `custody ask` accepts. */
+  readonly actor: string;
+  readonly name: string;
+  /** Such as `can order the provider`. Only the main parties have one. */
+  readonly role: string;
+  readonly group: PartyGroup;
+  readonly isMain: boolean;
 }
 
 export interface LineageReport {
@@ -93,6 +113,9 @@ export interface SubjectReport {
   readonly notes: readonly string[];
   /** Subjects in the same group have the same rows, except for their exposure periods. */
   readonly group: string;
+  /** The level of each party, the main ones first. */
+  readonly answers: readonly RatedParty[];
+  /** The verdicts behind the levels. */
   readonly rows: readonly RowReport[];
   readonly exposed: readonly Exposure[];
   /** How parties outside the account get to it through the API. */
@@ -112,6 +135,8 @@ export interface SubjectReport {
   readonly monthlyUsd: Readonly<Record<string, number>>;
   /** The facts of the first subject of the group, which is `judged`. */
   readonly facts: readonly Fact[];
+  /** The same once its keys are connected, unlocked or imported again. Absent if they are in use. */
+  readonly factsInUse?: readonly Fact[];
   readonly judged: Subject;
 }
 

@@ -1,14 +1,14 @@
 /** The entry point of the custody report on a running server. */
 
 import { setImmediate as turn } from 'node:timers/promises';
-import type { Diagram, Step, WhatIf } from '../../core/shapes/lockholm.ts';
-import { cellText, fullText } from '../answers.ts';
+import { FIRST_ACCOUNT } from '../../core/ids.ts';
+import type { Diagram, Step, WayId, WhatIf } from '../../core/shapes/lockholm.ts';
 import { advise } from '../ask/advice.ts';
-import type { Answer } from '../ask/answer.ts';
-import { ask, mostCapable } from '../ask/ask.ts';
-import { inUseNotes, isNegative } from '../ask/by-path.ts';
+import { type Answer, answerOf, inUseNotes } from '../ask/ask.ts';
 import { findActors } from '../ask/find-actors.ts';
 import { findCaller } from '../ask/find-caller.ts';
+import { Ladder } from '../ask/ladder.ts';
+import { rateEverybody, ratingOf } from '../ask/rating.ts';
 import type { Cuts } from '../collect/access-path.ts';
 import { type Collected, Collector } from '../collect/collector.ts';
 import { countObjects } from '../collect/objects.ts';
@@ -18,33 +18,36 @@ import { diagramsOf } from '../diagram.ts';
 import { TooManyWays } from '../evaluate/fixpoint.ts';
 import { explain } from '../explain.ts';
 import type { Question } from '../judge.ts';
+import { isSafe } from '../levels.ts';
 import { pathSteps } from '../sentences.ts';
-import { factsWhileStopped } from '../stopped-server.ts';
-import { verdictsOf } from '../table.ts';
-import { supposedSentences, supposeHsms, supposeSubject } from '../what-if.ts';
+import { wayNamed, waySubject } from '../ways.ts';
+import { supposedSentences, supposeSubject } from '../what-if.ts';
 import { assemblePage, missingOf } from './assemble-page.ts';
 import { type BuildParts, subjectReport } from './build.ts';
-import { cell as cellReport } from './cell.ts';
-import { describeLog, noticedWithWitnesses } from './checkpoint.ts';
+import { describeLog, witnessNotes } from './checkpoint.ts';
 import { custodianNotes } from './custodian-notes.ts';
 import { diskNotes } from './disk-subjects.ts';
+import { collectEvidence } from './evidence.ts';
 import { type FoundSubject, SubjectError } from './found-subject.ts';
 import { transferredKeySubjects } from './hsm-subjects.ts';
-import { collectWithCopies } from './made-copies.ts';
 import { unsavedSecretsNotes } from './notes.ts';
 import type { Group } from './packed.ts';
 import { pageOfSubjects } from './pages.ts';
 import type { ReporterParts } from './parts.ts';
-import { readAccessBy } from './read-access.ts';
-import { readersOf } from './readers.ts';
 import type { Omitted, ReportPage, SubjectReport } from './report.ts';
 import { findWithHistory } from './subjects.ts';
-import { accessWords } from './verdict-words.ts';
 import { shortName } from './words.ts';
 
 export interface FullAnswer extends Answer {
   readonly subject: string;
-  readonly steps: readonly string[];
+  /** The id of the actor that the answer is about. */
+  readonly actor: string;
+  /** The way to encrypt that the next step leads to. */
+  readonly way: WayId | undefined;
+  /** Reasons why the answer is less certain than it looks. */
+  readonly warnings: readonly string[];
+  /** Details that belong with the proof. */
+  readonly notes: readonly string[];
   /** The suppositions of the question. Empty if it is about the present. */
   readonly supposed: readonly string[];
   diagrams(): Promise<readonly Diagram[]>;
@@ -141,21 +144,13 @@ export class Reporter {
     const real = await findWithHistory(this.#parts, name);
     const subject = await subjectReport(real, parts);
     const found = this.#suppose(real);
-    const collected = await this.#collecting(this.#parts.whatIf ? await this.#openSupposing() : present)(
-      found,
-    );
+    const collected = await this.#collecting(present)(found);
     return {
       report: await this.#page(present, [subject], this.#missing(present)),
       subject,
-      readers: readersOf(collected.facts, found.subject),
+      readers: this.#parts.whatIf ? rateEverybody(new Ladder(collected, found.subject)) : subject.answers,
       supposed: this.#supposed(found, collected),
     };
-  }
-
-  #openSupposing(): Promise<Collector> {
-    const { hsm, whatIf = [], now } = this.#parts;
-    // Advice also supposes new clusters.
-    return Collector.open({ ...this.#parts, hsm: supposeHsms(hsm, whatIf, now) });
   }
 
   #suppose(found: FoundSubject): FoundSubject {
@@ -195,15 +190,7 @@ export class Reporter {
   }
 
   #collecting(collector: Collector) {
-    const collect = async (found: FoundSubject, cuts?: Cuts): Promise<Collected> => {
-      const collected = await collector.collect(found, cuts);
-      await this.#parts.admit?.(found, collected);
-      if (this.#parts.isStopped !== true) return collected;
-      return { ...collected, facts: factsWhileStopped(collected.facts, collector.machine.host) };
-    };
-    const parts = { sources: this.#parts, collector };
-    return (found: FoundSubject, cuts?: Cuts) =>
-      collectWithCopies({ ...parts, collect: (each) => collect(each, cuts) }, found);
+    return (found: FoundSubject, cuts?: Cuts) => collectEvidence(this.#parts, collector, found, cuts);
   }
 
   async #find(names: readonly string[]) {
@@ -252,29 +239,25 @@ export class Reporter {
   async explain(name: string, actorId: string, question?: Question): Promise<Explanation> {
     const { collector, found, who } = await this.#openQuestion(actorId, name);
     const collected = await this.#collecting(collector)(found);
-    const { facts, paths: calls } = collected;
-    const named = findActors(facts, found.subject, who);
-    const { judged } = named;
-    const { actor, access } = mostCapable(named);
-    const asked = question ?? access.by;
-    const cell = verdictsOf(judged)(actor, asked);
-    const { now, fromNextStart } = cell;
-    const shown = readAccessBy(cellReport(cell, actor), asked);
-    const assumptions = isNegative(shown.ability) ? unsavedSecretsNotes(collected) : [];
+    const { ladder, actors } = findActors(collected, found.subject, who);
+    const { actor, standing } = ladder.placeWorst(actors);
+    const own = ladder.own(actor, question ?? standing.by);
+    const cell = own.cells[own.by];
+    const { answer, how, level } = ratingOf(question === undefined ? standing : own);
     const paths = (from: 'now' | 'nextStart'): readonly ExplainedPath[] =>
-      explain(judged, actor, asked, from).map(({ others, step }) => ({
+      explain(ladder.judged, actor, own.by, from).map(({ others, step }) => ({
         others,
-        steps: pathSteps(step, calls),
+        steps: pathSteps(step, collected.paths),
       }));
     return {
       subject: found.name,
       actor: actorId,
-      question: asked,
-      cell: cellText(now, actor),
-      answer: [accessWords(shown), named.unsure ?? [], assumptions.join(' ') || []].flat().join('. '),
-      inFull: fullText(now),
+      question: own.by,
+      cell: cell.text,
+      answer: [`${answer}: ${how}.`, ...(isSafe(level) ? unsavedSecretsNotes(collected) : [])].join(' '),
+      inFull: cell.inFull,
       paths: paths('now'),
-      ...(fromNextStart && { fromNextStart: paths('nextStart') }),
+      ...(cell.fromNextStart && { fromNextStart: paths('nextStart') }),
     };
   }
 
@@ -283,42 +266,37 @@ export class Reporter {
     const { collector, found, who } = await this.#openQuestion(actorName, name);
     const collect = this.#collecting(collector);
     const collected = await collect(found);
-    const answer = ask(collected.facts, found.subject, who, shortName(found), collected.paths);
-    const credentials = collector.credentialsOf(found.account);
+    const named = findActors(collected, found.subject, who);
+    const { actor, standing } = named.ladder.placeWorst(named.actors);
     const pause = () => this.#parts.admit?.(found, collected) ?? turn();
-    const isForTenant = this.#parts.viewer !== undefined;
-    const { machine } = collector;
-    const advice = await advise({ who, found, collected, credentials, machine, isForTenant, collect, pause });
+    const advice = await advise({
+      ...{ ...named, found, collected, collect, pause, level: standing.level, machine: collector.machine },
+      credentials: collector.credentialsOf(found.account),
+      isForTenant: this.#parts.viewer !== undefined,
+    });
+    const calls = [...collected.paths, ...(collected.pathsInUse ?? [])];
+    const answer = answerOf(standing, calls, advice);
     const log = await describeLog(this.#parts.tree);
     return {
       subject: found.name,
+      actor: actor.id,
       ...answer,
-      steps: advice?.steps ?? [],
-      stops: advice?.stops ?? answer.stops,
+      way: advice?.way,
       supposed: this.#supposed(found, collected),
       async diagrams() {
         await pause();
-        const named = findActors(collected.facts, found.subject, who);
-        const { actor, access } = mostCapable(named);
-        const drawn = {
-          judged: named.judged,
-          actor,
-          by: access.by,
-          ability: answer.ability,
-          what: shortName(found),
-        };
-        return diagramsOf({ ...drawn, calls: collected.paths, changes: (await advice?.changes()) ?? [] });
+        const changes = (await advice?.changes()) ?? [];
+        return diagramsOf({ ladder: named.ladder, actor, standing, what: shortName(found), calls, changes });
       },
-      noticed: noticedWithWitnesses(answer.noticed, log, this.#parts.now()),
+      warnings: [...this.#warnings(collector), ...log.warnings],
       notes: [
-        ...this.#warnings(collector),
-        ...log.warnings,
+        ...witnessNotes(answer.noticed, log, this.#parts.now()),
         ...collected.readNotes,
         ...diskNotes(found, collected),
-        ...answer.notes,
+        ...named.notes,
         ...(collector.custodianContext.custodians ? await custodianNotes(collector, this.#parts) : []),
-        ...(isNegative(answer.ability) ? unsavedSecretsNotes(collected) : []),
-        ...inUseNotes(answer, collector.accessPeriods),
+        ...(isSafe(answer.level) ? unsavedSecretsNotes(collected) : []),
+        ...inUseNotes(actor, standing, collector.accessPeriods),
       ],
     };
   }
@@ -329,9 +307,11 @@ export class Reporter {
   }
 
   async #openQuestion(actorName: string, name: string) {
-    const collector = await this.#openSupposing();
+    const collector = await Collector.open(this.#parts);
+    const { viewer = FIRST_ACCOUNT, now } = this.#parts;
+    const way = wayNamed(name);
     const found = {
-      ...this.#suppose(await findWithHistory(this.#parts, name)),
+      ...this.#suppose(way ? waySubject(way, viewer, now()) : await findWithHistory(this.#parts, name)),
       caller: await findCaller(this.#parts, actorName),
     };
     return { collector, found, who: collector.callers.askedParty(found) ?? actorName };

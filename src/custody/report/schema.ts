@@ -1,6 +1,8 @@
 /** The JSON schema (draft 2020-12) of a report. */
 import Type from 'typebox';
+import { partyGroupValues } from '../../core/shapes/lockholm.ts';
 import { factDefinitions, strictObject as object } from '../facts-file.ts';
+import { levels } from '../levels.ts';
 import { subjectKinds } from './found-subject.ts';
 import { arrangements, REPORT_FORMAT, REPORT_VERSION } from './report.ts';
 
@@ -32,6 +34,16 @@ const row = object({
   actor: object({ id: text, kind: text, parties: list(text) }),
   cells: object({ M: ref('cell'), U: ref('cell'), P: ref('cell') }),
   hint: Type.Optional(text),
+});
+const answer = object({
+  actor: text,
+  name: text,
+  role: text,
+  group: Type.Enum(partyGroupValues),
+  isMain: flag,
+  level: Type.Enum(levels),
+  answer: text,
+  how: text,
 });
 const lineage = object({
   material: text,
@@ -92,6 +104,8 @@ const subject = object({
 const group = object({
   judged: { oneOf: [object({ key: text }), object({ object: text })] },
   facts: list(ref('fact')),
+  factsInUse: Type.Optional(list(ref('fact'))),
+  answers: list(answer),
   rows: list(ref('row')),
 });
 

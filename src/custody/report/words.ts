@@ -1,11 +1,15 @@
 /** Wording that the HTML and terminal reports share. */
-import { namesOf } from './answer-rows.ts';
+
+import type { Question } from '../judge.ts';
+import { levelOfVerdict, levelWords } from '../levels.ts';
 import { exposedText } from './exposure.ts';
 import type { SubjectKind } from './found-subject.ts';
-import type { LineageReport, Report, SubjectReport } from './report.ts';
+import { namesOf } from './party-names.ts';
+import type { LineageReport, Report, RowReport, SubjectReport } from './report.ts';
 
-/** The actors about whom most people ask, in that order. */
-export const mainActors = ['operator-as-one', 'staff', 'thief-of-disk', 'thief-of-backup'] as const;
+/** Returns the level of one of the three questions. A government includes your own parties here. */
+export const verdictWords = (question: Question, cells: RowReport['cells']): string =>
+  levelWords(levelOfVerdict(question, cells[question]), 'others');
 
 const SHORT_ID_LENGTH = 8;
 

@@ -4,12 +4,10 @@ import type { AccountId } from '../../core/ids.ts';
 import type { CustodySubject } from '../../core/shapes/lockholm.ts';
 import type { CustodyApi } from '../../services/lockholm/index.ts';
 import { custodyApi, PAGE, refuseUnknown } from '../api.ts';
-import { compareEncryption } from '../compare.ts';
+import { toReader } from '../compare.ts';
 import { listKeyDependents } from '../key-dependents.ts';
 import { findingsOf } from '../report/findings.ts';
 import type { ReporterParts } from '../report/parts.ts';
-import { OPERATOR_AS_ONE } from '../report/party-names.ts';
-import { readAccessOf } from '../report/read-access.ts';
 import type { SubjectReport } from '../report/report.ts';
 import { Reporter } from '../report/reporter.ts';
 import { aboutWords, assumedWords, exposureLines, shortName } from '../report/words.ts';
@@ -18,8 +16,7 @@ import { aboutWords, assumedWords, exposureLines, shortName } from '../report/wo
 export function tenantApi(sources: ReporterParts, account: AccountId): CustodyApi {
   const reporter = new Reporter(sources);
   return {
-    ...custodyApi(reporter, sources.tree, account),
-    CompareEncryption: () => compareEncryption(sources, account).catch(refuseUnknown),
+    ...custodyApi(sources, reporter),
     ListKeyDependents: ({ KeyArn }) => listKeyDependents(sources, account, KeyArn).catch(refuseUnknown),
 
     async DescribeCustody({ Subject, WhatIf = [], Stopped = false }) {
@@ -29,7 +26,7 @@ export function tenantApi(sources: ReporterParts, account: AccountId): CustodyAp
         Subject: summaryOf(subject),
         Time: Date.parse(report.validAt.time),
         Supposed: supposed,
-        Readers: readers,
+        Readers: readers.map(toReader),
         Warnings: report.warnings,
         Notes: [...subject.notes, ...report.custodians, ...assumedWords(report, true)],
         Declared: report.declared.map(({ fact, by, at }) => `${fact}, declared by ${by} on ${at}`),
@@ -57,12 +54,11 @@ export function tenantApi(sources: ReporterParts, account: AccountId): CustodyAp
 }
 
 function summaryOf(subject: SubjectReport): CustodySubject {
-  const cells = subject.rows.find(({ actor }) => actor.id === OPERATOR_AS_ONE)?.cells;
   return {
     Name: subject.name,
     Label: shortName(subject),
     Kind: subject.kind,
     About: aboutWords(subject).join(', '),
-    Ability: cells ? readAccessOf(cells).ability : 'not known',
+    Readers: subject.answers.filter(({ isMain }) => isMain).map(toReader),
   };
 }

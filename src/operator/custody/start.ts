@@ -48,7 +48,7 @@ export async function startCustody(front: CustodyStart, server: ServerFacts) {
   const { questions } = await front.host.use(lockholmService);
   questions.connect(async (account) => tenantApi(await tenantSources(sources, account), account));
   const reporter = new Reporter(sources.all);
-  return { reporter, api: custodyApi(reporter, sources.all.tree) };
+  return { reporter, api: custodyApi(sources.all, reporter) };
 }
 
 async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<ServerSources> {

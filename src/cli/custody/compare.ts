@@ -1,0 +1,46 @@
+import type { Command } from 'commander';
+import type { CompareEncryptionResponse } from '../../core/shapes/lockholm.ts';
+import { addProfileOptions } from '../api-profile.ts';
+import { print, printJson } from '../output.ts';
+import { addServerOptions } from '../program.ts';
+import { paragraph, textTable } from '../text-layout.ts';
+import { type CustodyOptions, callCustody } from './connection.ts';
+
+const PIPE_WIDTH = 120;
+
+export function registerCompare(custody: Command): void {
+  const command = custody
+    .command('compare')
+    .description('which way to encrypt keeps whom out: a new key of each kind, judged on this server');
+  addServerOptions(addProfileOptions(command)).action(async (options: CustodyOptions) => {
+    const found = await callCustody(options, 'CompareEncryption', {});
+    if (options.json) return printJson(found);
+    const width = process.stdout.columns ?? PIPE_WIDTH;
+    const names = found.Ways.map(({ Subject }) => Subject).join(', ');
+    const lines = [
+      ...found.Warnings.flatMap((warning) => [...paragraph(`WARNING: ${warning}`, width), '']),
+      'Can they read your data without you?',
+      '',
+      ...textTable(comparisonRows(found), width),
+      '',
+      ...paragraph(
+        `For a path and the next step: lockholm custody ask WHO WAY. The ways are ${names}.`,
+        width,
+      ),
+    ];
+    print(lines.join('\n'));
+  });
+}
+
+/** Returns the cells of the comparison, with the header first. */
+export const comparisonRows = ({
+  Parties,
+  Ways,
+}: CompareEncryptionResponse): readonly (readonly string[])[] => [
+  ['', 'Way to encrypt', ...Parties.map(({ Name }) => Name)],
+  ...Ways.map(({ Name, Ratings }, index) => [
+    String(index + 1),
+    Name,
+    ...Ratings.map(({ Answer }) => Answer),
+  ]),
+];

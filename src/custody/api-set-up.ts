@@ -1,0 +1,40 @@
+/** Converts the set-up of set-up.ts to and from its form in the API. The operator's is that of the first account. */
+
+import { validationError } from '../core/errors.ts';
+import { FIRST_ACCOUNT } from '../core/ids.ts';
+import { type Law, parseLaw, unknownLaw } from '../core/laws.ts';
+import type { SetUp } from '../core/shapes/lockholm.ts';
+import type { ReporterParts } from './report/parts.ts';
+import { setUpOf, supposeSetUp } from './set-up.ts';
+
+export async function declaredSetUp(sources: ReporterParts): Promise<SetUp> {
+  const { runBy, operatorLaws, machine, yourLaws } = await setUpOf(sources, sources.viewer ?? FIRST_ACCOUNT);
+  const host =
+    typeof machine === 'string'
+      ? { Machine: machine, HostLaws: [] }
+      : ({ Machine: 'rented', Host: machine.name, HostLaws: machine.laws } as const);
+  return { RunBy: runBy, ...host, OperatorLaws: operatorLaws, YourLaws: yourLaws };
+}
+
+/** Returns the sources of a server with that set-up. Throws a validation error for an unknown law. */
+export function withSetUp(sources: ReporterParts, given: SetUp): Promise<ReporterParts> {
+  const { RunBy, Machine, Host = 'host-provider', OperatorLaws, HostLaws, YourLaws } = given;
+  return supposeSetUp(sources, sources.viewer ?? FIRST_ACCOUNT, {
+    runBy: RunBy,
+    operatorLaws: parseLaws(OperatorLaws),
+    machine: Machine === 'rented' ? { name: Host, laws: parseLaws(HostLaws) } : Machine,
+    yourLaws: parseLaws(YourLaws),
+  });
+}
+
+/** Each law adds a column to evaluate. */
+const MAX_LAWS = 10;
+
+function parseLaws(texts: readonly string[]): readonly Law[] {
+  if (texts.length > MAX_LAWS) throw validationError(`A party can be under at most ${MAX_LAWS} laws.`);
+  return texts.map((text) => {
+    const law = parseLaw(text);
+    if (law === undefined) throw validationError(unknownLaw(text));
+    return law;
+  });
+}
