@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import type { Fact } from '../../src/custody/facts.ts';
 import type { Report } from '../../src/custody/report/report.ts';
-import type { Attempt, Gain } from '../../tools/tour/order/attempt.ts';
+import type { Gain } from '../../tools/tour/order/attempt.ts';
 import { resultOf } from '../../tools/tour/verdict/check.ts';
 import { programEnvironment } from '../support/environment.ts';
 import { Clone } from './clone.ts';
@@ -68,7 +68,7 @@ describe('npm run tour', { timeout: 120_000 }, () => {
 });
 
 describe('comparing the result of the legal order with the report', () => {
-  const arrangement = { number: '2', name: 'a key', object: 'o', subject: 'k' };
+  const arrangement = { way: 'customer-key', object: 'o', subject: 'k' } as const;
   const basis = { basis: 'assumed', because: 'a test' } as const;
   /** Material in clear on the disk, where the tour reads it; without `readable`, under a secret that is elsewhere. */
   const facts = (readable: boolean): readonly Fact[] => [
@@ -87,8 +87,7 @@ describe('comparing the result of the legal order with the report', () => {
     return { validAt: { time: '2026-11-24T00:00:00Z' }, subjects } as unknown as Report;
   };
   const contradictions = (got: readonly Gain[], readable: boolean, operator: string) => {
-    const attempts: readonly Attempt[] = [{ how: 'reading', got, said: '' }];
-    return resultOf(arrangement, { attempts, notAttempted: [] }, report(readable, operator)).contradictions;
+    return resultOf(arrangement, [{ got }], report(readable, operator)).contradictions;
   };
 
   test('agrees when they match', () => {

@@ -1,10 +1,12 @@
-/** An arrangement is one way to encrypt the file: the stored object, and its subject in the custody report. */
+/** An arrangement is the file under one way to encrypt: the stored object, and its subject in the custody report. */
+import type { WayId } from '../../src/core/shapes/lockholm.ts';
+
 export const BUCKET = 'tour';
+/** The bucket at the provider in which the customer's own server keeps its objects. */
+export const PROVIDERS_BUCKET = 'rented';
 
 export interface Arrangement {
-  /** The number of the worked case, as in docs/try/who-can-read-it.md. */
-  readonly number: string;
-  readonly name: string;
+  readonly way: WayId;
   /** The key of the object in BUCKET. */
   readonly object: string;
   /** For `lockholm custody report`: the KMS key, or the S3 root. */

@@ -17,7 +17,7 @@ const [folder, pages] = [await newFolder('tour'), await newFolder('custody')];
 let ended = false;
 /** The exit code, once the tour is complete. */
 let result: number | undefined;
-/** Stops all processes, removes temporary files and exits. The HTML reports are kept if the tour completed. */
+/** Stops all processes, removes temporary files and exits. The HTML report is kept if the tour completed. */
 async function end(code: number, isComplete: boolean): Promise<void> {
   if (ended) return;
   ended = true;
@@ -37,7 +37,7 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'disconnect'])
 try {
   const { server, problems } = await tour({ folder, pages, hasConsole: keep });
   for (const problem of problems) console.error(`UNEXPECTED: ${problem}`);
-  console.log(`\nDone in ${seconds()} s.`);
+  console.log(`Done in ${seconds()} s.`);
   result = problems.length === 0 ? 0 : 1;
   await (keep ? offerConsole(server) : end(result, true));
 } catch (error) {

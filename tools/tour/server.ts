@@ -2,6 +2,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
+import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 
@@ -19,6 +20,7 @@ export interface Server {
 
 export interface ServerOptions {
   readonly data: string;
+  readonly config?: string;
   /** Whether to serve the console too, on a free port. */
   readonly hasConsole?: boolean;
   readonly env?: Readonly<Record<string, string>>;
@@ -67,7 +69,7 @@ export async function stopAll(): Promise<void> {
 }
 
 /** Starts a server on a free port and waits until it is healthy. Rejects if it fails to start. */
-export async function serve({ data, hasConsole, env = {} }: ServerOptions): Promise<Server> {
+export async function serve({ data, config, hasConsole, env = {} }: ServerOptions): Promise<Server> {
   const child = start(
     [
       'serve',
@@ -75,12 +77,13 @@ export async function serve({ data, hasConsole, env = {} }: ServerOptions): Prom
       data,
       '--listen',
       '127.0.0.1:0',
+      ...(config ? ['--config', config] : []),
       ...(hasConsole ? ['--console-listen', '127.0.0.1:0'] : []),
     ],
     env,
   );
   try {
-    const endpoint = await endpointOf(child);
+    const endpoint = await awaitOutput(child, / serves (https?:\/\/\S+) /);
     await healthy(endpoint, child);
     return { data, endpoint, credentials: await credentialsIn(data), stop: () => stop(child) };
   } catch (error) {
@@ -89,7 +92,21 @@ export async function serve({ data, hasConsole, env = {} }: ServerOptions): Prom
   }
 }
 
-function endpointOf(child: ChildProcess): Promise<string> {
+/** Starts `lockholm hsm-host`, and returns its address. */
+export const startHsmHost = (data: string): Promise<string> =>
+  awaitOutput(start(['hsm-host', '--data', data, '--listen', 'localhost:0']), / keeps HSMs at (\S+) /);
+
+/** Returns a port of this machine that is free at the moment. */
+export async function freePort(): Promise<number> {
+  const server = createServer().listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const { port } = server.address() as AddressInfo;
+  await once(server.close(), 'close');
+  return port;
+}
+
+/** Resolves with the first group of the pattern, once the child's standard output matches it. */
+function awaitOutput(child: ChildProcess, pattern: RegExp): Promise<string> {
   let output = '';
   return new Promise((resolve, reject) => {
     child.stderr?.on('data', (chunk) => {
@@ -97,8 +114,8 @@ function endpointOf(child: ChildProcess): Promise<string> {
     });
     child.stdout?.on('data', (chunk) => {
       output += chunk;
-      const [, endpoint] = / serves (https?:\/\/\S+) /.exec(output) ?? [];
-      if (endpoint !== undefined) resolve(endpoint);
+      const [, found] = pattern.exec(output) ?? [];
+      if (found !== undefined) resolve(found);
     });
     child.once('error', reject);
     child.once('exit', (code) => reject(new Error(`the server ended with ${code}:\n${output}`)));

@@ -24,8 +24,7 @@ export function newFile(): TourFile {
 export const hashOf = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
 
 /** Compares the result with the stored file. Throws if they differ. */
-export function assertSameFile(got: Uint8Array, { bytes, sha256 }: TourFile): string {
+export function assertSameFile(got: Uint8Array, { sha256 }: TourFile): void {
   const found = hashOf(got);
   if (found !== sha256) throw new Error(`not the file: ${got.length} bytes with SHA-256 ${found}`);
-  return `${got.length} of ${bytes.length} bytes, SHA-256 equal`;
 }

@@ -1,148 +1,98 @@
-/** Runs the whole tour and returns its server, with a description of each unexpected result. */
+/** Runs the whole tour and returns the provider's server, with a description of each unexpected result. */
 
 import { join } from 'node:path';
-import type { Report } from '../../src/custody/report/report.ts';
+import type { CompareEncryptionResponse } from '../../src/core/shapes/lockholm.ts';
 import type { Arrangement } from './arrangement.ts';
+import { askBucket } from './order/ask-bucket.ts';
 import { Order } from './order/order.ts';
 import { searchFolder } from './order/search-folder.ts';
 import { followWarrant } from './order/warrant.ts';
 import { line, step, title } from './screen.ts';
-import { lockholm, type Server, serve } from './server.ts';
-import { makeTenant, type Tenant } from './tenant/tenant.ts';
-import { compareVolumes } from './tenant/volumes.ts';
+import { lockholm, type Server } from './server.ts';
+import { startOwnServer, startProvider, startProviderWithOwnHsms } from './set-ups.ts';
+import { storeAtProvider, storeInOwnHsms, storeOnOwnServer, type Tenant } from './tenant/tenant.ts';
 import { newFile, type TourFile } from './tour-file.ts';
-import { type Result, resultOf } from './verdict/check.ts';
+import { levelContradictions, type Result, resultOf } from './verdict/check.ts';
 import { reportOf, writePage } from './verdict/reports.ts';
-import { showCost, showCrosswalk, showSearch, showServed, showTable } from './verdict/show.ts';
+import { showComparison, showObtained } from './verdict/show.ts';
 
 export interface TourOptions {
   /** The temporary working folder. */
   readonly folder: string;
-  /** The folder for the HTML reports, which outlive the tour. */
+  /** The folder for the HTML report, which outlives the tour. */
   readonly pages: string;
   readonly hasConsole: boolean;
 }
 
 export async function tour({ folder, pages, hasConsole }: TourOptions) {
-  title('Who can read it? One file is stored under each way to encrypt.');
-  const stage = await Stage.open(folder);
-  const { tenant } = stage;
-  const { inStore } = tenant;
+  line('Can they read it without you? You are in Germany, and store one file in eight ways at a US provider.');
+  const file = newFile();
+  const server = await startProvider(folder, hasConsole);
+  step(`the provider's server runs at ${server.endpoint}`);
+  const tenant = await storeAtProvider({ server, file, folder });
+  const withOwnHsms = await startProviderWithOwnHsms(folder);
+  const holder = await storeInOwnHsms({ server: withOwnHsms, file, folder });
+  const own = await startOwnServer(folder, server);
+  const inBucket = await storeOnOwnServer({ server: own, file, folder });
+  const ways: CompareEncryptionResponse = JSON.parse(await lockholm('custody', 'compare', '--json', '--data', server.data));
 
-  title('ACT 1. A warrant is served on whoever runs the server: hand over the file.');
-  await followWarrant({ server: stage.server, tenant, file: stage.file, folder });
+  const orders = new Orders(folder, file, ways);
+  await orders.serve(server, tenant, tenant.arrangements);
+  await orders.serve(withOwnHsms, holder, [holder.inStore]);
+  await holder.disconnectStore();
+  await orders.serve(withOwnHsms, holder, [{ ...holder.inStore, way: 'own-hsms-disconnected' }]);
+  await orders.serveOnBucket(server, own, inBucket);
+  await Promise.all([withOwnHsms.stop(), own.stop()]);
 
-  title('ACT 2. The operator is ordered to go around that procedure, with disk and seal.');
-  const before = await stage.order('connected', tenant.arrangements);
-  const page = (name: string) => join(pages, `custody-${name}.html`);
-  await writePage(stage.server.data, page('connected'));
-
-  title('ACT 3. The customer disconnects the key store, and the order is served again.');
-  await tenant.disconnectStore();
-  step('disconnected');
-  const disconnected = { ...inStore, number: '5', name: 'the same, disconnected' };
-  const after = await stage.order('disconnected', [disconnected]);
-
-  title('ACT 4. The HSMs stop, as in a shutdown, and the order is served again.');
-  await stage.restart(hasConsole);
-  step('the server runs again; its HSMs wait for the customer’s unlock code');
-  const stopped = await stage.order('stopped', [
-    { ...inStore, number: '5s', name: 'the same, HSMs stopped' },
-  ]);
-  await writePage(stage.server.data, page('stopped'));
-
-  title('ACT 5. The same file on a block volume, where encryption is a box to tick.');
-  await compareVolumes(stage.server, stage.file);
-
-  const reports = new Map([...before, ...after, ...stopped]);
-  const results = inOrder([...reports.keys()]);
-  showTable(results);
-  showCrosswalk(results, reports);
-  showCost(stage.lastReport);
-  line();
-  line('  The report as pages, for a browser:');
-  line(`  ${page('connected')}`);
-  line(`  ${page('stopped')}`);
-  const problems = [...stage.problems, ...results.flatMap(({ contradictions }) => contradictions)];
-  return { server: stage.server, problems };
+  title('A US court orders the provider to hand over the file. First it follows its own procedure:');
+  await followWarrant({ server, tenant, file, folder });
+  title('The procedure binds only staff. With the disk, the seal and the running server, the provider obtains:');
+  showObtained(orders.results);
+  title('Can they read it without you? This is what `lockholm custody compare` answers:');
+  showComparison(ways);
+  const page = join(pages, 'custody.html');
+  await writePage(server.data, page);
+  line(`The full report, for a browser: ${page}`);
+  return { server, problems: [...orders.problems, ...orders.results.flatMap(({ contradictions }) => contradictions)] };
 }
 
-const inOrder = (results: readonly Result[]): readonly Result[] =>
-  results.toSorted((a, b) => a.arrangement.number.localeCompare(b.arrangement.number));
-
-/** The state shared by the acts: the server, the file, the tenant, and anything learned from earlier orders. */
-class Stage {
-  server: Server;
-  readonly tenant: Tenant;
+/** Carries out orders, and compares what each obtains with the custody report of that moment. */
+class Orders {
+  readonly results: Result[] = [];
   readonly problems: string[] = [];
   readonly #folder: string;
-  readonly file: TourFile;
-  #lastReport: Report | undefined;
-  #earlierPassword: string | undefined;
+  readonly #file: TourFile;
+  readonly #ways: CompareEncryptionResponse;
+  /** The password of each key store that an earlier order found. */
+  readonly #passwords = new Map<Tenant, string | undefined>();
 
-  private constructor(folder: string, file: TourFile, server: Server, tenant: Tenant) {
+  constructor(folder: string, file: TourFile, ways: CompareEncryptionResponse) {
     this.#folder = folder;
-    this.file = file;
-    this.server = server;
-    this.tenant = tenant;
+    this.#file = file;
+    this.#ways = ways;
   }
 
-  static async open(folder: string): Promise<Stage> {
-    const server = await serve({ data: join(folder, 'data') });
-    step(`a server in ${folder}, at ${server.endpoint}`);
-    const file = newFile();
-    step(`the file: ${file.bytes.length} bytes, new each time`);
-    const tenant = await makeTenant({ server, file, folder, said: step });
-    await lockholm('backup', 'create', join(folder, 'backup'), '--data', server.data);
-    step('a backup of the server, as its operator makes it, without the seal');
-    return new Stage(folder, file, server, tenant);
-  }
-
-  get lastReport(): Report {
-    if (this.#lastReport === undefined) throw new Error('there was no report yet');
-    return this.#lastReport;
-  }
-
-  /** Carries out an order against the arrangements, and returns each result with the current custody report. */
-  async order(
-    moment: string,
-    arrangements: readonly Arrangement[],
-  ): Promise<readonly (readonly [Result, Report])[]> {
-    const order = await Order.serve({
-      server: this.server,
-      file: this.file,
-      copyTo: join(this.#folder, `seized-${moment}`),
-    });
-    step('the data folder is copied, and a server started on the copy');
-    this.#search(order);
-    const report = await reportOf(this.server.data);
-    this.#lastReport = report;
-    const results: Result[] = [];
+  async serve(server: Server, tenant: Tenant, arrangements: readonly Arrangement[]): Promise<void> {
+    const copyTo = join(this.#folder, `seized-${this.results.length}`);
+    const order = await Order.serve({ server, file: this.#file, copyTo });
+    const found = searchFolder(copyTo, this.#file, tenant.secrets, server);
+    this.problems.push(...found.map((what) => `in clear in the data folder: ${what}`));
+    const report = await reportOf(server.data);
+    const hsm = { cluster: await tenant.cluster(), earlierPassword: this.#passwords.get(tenant) };
     for (const arrangement of arrangements) {
-      const isInHsms = arrangement.subject === this.tenant.inStore.subject;
-      const hsm = { cluster: await this.tenant.cluster(), earlierPassword: this.#earlierPassword };
-      const served = await order.against(arrangement, isInHsms ? hsm : undefined);
-      results.push(resultOf(arrangement, served, report));
+      const attempts = await order.against(arrangement, arrangement.subject === tenant.inStore.subject ? hsm : undefined);
+      this.results.push(resultOf(arrangement, attempts, report));
+      this.problems.push(...levelContradictions(arrangement, report, this.#ways));
     }
-    showServed(results);
-    this.#earlierPassword ??= order.storePassword(this.tenant.inStore);
-    await order.end();
-    return results.map((result) => [result, report] as const);
+    this.#passwords.set(tenant, order.storePassword(tenant.inStore));
+    order.end();
   }
 
-  #search({ folder }: Order): void {
-    const searched = searchFolder(folder.path, this.file, this.tenant.secrets, this.server);
-    if (this.#lastReport === undefined) showSearch(searched);
-    this.problems.push(...searched.found.map((what) => `in clear in the data folder: ${what}`));
-  }
-
-  async restart(hasConsole: boolean): Promise<void> {
-    const { data } = this.server;
-    await this.server.stop();
-    this.server = await serve({ data, hasConsole });
-    this.tenant.reconnect(this.server);
-    await this.tenant.clusterReaches('HSMs that wait', ({ Hsms = [] }) =>
-      Hsms.every(({ StateMessage = '' }) => /lock/i.test(StateMessage)),
-    );
+  /** The provider has nothing of the customer's own server but the bucket. */
+  async serveOnBucket(provider: Server, own: Server, arrangement: Arrangement): Promise<void> {
+    const use = (await askBucket(provider, this.#file)).got.length > 0;
+    const contradictions = use ? ['the file is in clear in the provider’s bucket'] : [];
+    this.results.push({ arrangement, obtained: { material: false, use }, contradictions });
+    this.problems.push(...levelContradictions(arrangement, await reportOf(own.data), this.#ways));
   }
 }

@@ -1,6 +1,6 @@
 /** One subject on one screen: the answer for each of the main parties. */
 import { printable } from '../../core/printable.ts';
-import { askHint } from '../../custody/report/overview.ts';
+import { askHint, shownAnswers } from '../../custody/report/overview.ts';
 import type { RatedParty, SubjectReport } from '../../custody/report/report.ts';
 import { aboutWords, shortName } from '../../custody/report/words.ts';
 import { type Target, withTarget } from '../command-line.ts';
@@ -27,7 +27,7 @@ export const subjectText = (
   ...wrapText(`${printable(names)}: ${aboutWords(subject).join(', ')}`, width),
   '',
   ...answersText(
-    subject.answers.filter(({ isMain }) => isMain),
+    shownAnswers(subject),
     width,
   ),
   '',

@@ -4,7 +4,7 @@ import type { Figure } from '../cost/cost.ts';
 import { questions } from '../judge.ts';
 import { levelOfVerdict } from '../levels.ts';
 import { findingsOf } from '../report/findings.ts';
-import { askHint } from '../report/overview.ts';
+import { askHint, shownAnswers } from '../report/overview.ts';
 import { actorWords, capitalize, namesOf } from '../report/party-names.ts';
 import type { LineageReport, RatedParty, Rating, RowReport, SubjectReport } from '../report/report.ts';
 import { aboutWords, exposureLines, origins, received, shortName, verdictWords } from '../report/words.ts';
@@ -31,7 +31,7 @@ export function subjectSection(
       .slice(0, 1)
       .map(({ title }) => title),
   ]);
-  const body = html`${answersTable(subject.answers.filter(({ isMain }) => isMain))}
+  const body = html`${answersTable(shownAnswers(subject))}
 ${picture}
 ${more.map((line) => html`<p>${line}</p>\n`)}
 ${folded('All parties', answersTable(subject.answers.filter(({ isMain }) => !isMain)))}

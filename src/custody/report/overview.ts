@@ -39,6 +39,10 @@ export function overviewOf(subjects: readonly SubjectReport[]): Overview {
   return { columns: [...columns.values()], rows };
 }
 
+/** Returns the answers that are shown by default: the main parties, and by name each stranger who may have access. */
+export const shownAnswers = ({ answers }: SubjectReport): readonly RatedParty[] =>
+  answers.filter(({ isMain, group, level }) => isMain || (group === 'strangers' && level !== 'no'));
+
 /** Names the command that explains the worst answer of a main party, unless all of them are safe. */
 export function askHint({ answers, name }: SubjectReport): readonly string[] {
   const worst = worstLevel(answers.flatMap(({ isMain, level }) => (isMain ? level : [])));

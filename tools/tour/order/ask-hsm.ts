@@ -3,11 +3,10 @@ import type { Cluster } from '@aws-sdk/client-cloudhsm-v2';
 import { NAME_SIZE } from '../../../src/engine/protocol/ciphertext.ts';
 import { HsmConnection } from '../../../src/hsm/client/connection.ts';
 import { KMS_USER } from '../../../src/services/kms/key-store.ts';
+import { addressOf } from '../tenant/hsm-cluster.ts';
 import { assertSameFile, type TourFile } from '../tour-file.ts';
-import { type Attempt, attempt, nothing } from './attempt.ts';
+import { type Attempt, attempt } from './attempt.ts';
 import type { InHsm, SeizedFolder } from './seized-folder.ts';
-
-const PORT = 2223;
 
 export interface HsmQuestion {
   readonly folder: SeizedFolder;
@@ -21,30 +20,13 @@ export interface HsmQuestion {
 export async function askHsm(question: HsmQuestion): Promise<readonly Attempt[]> {
   const { folder, object } = question;
   const target = folder.inHsm(object);
-  const store = folder.keyStore(target);
-  const kept = folder.storePassword(store);
-  return [
-    await ask('the HSM, without a login', question, target, undefined),
-    kept === undefined
-      ? nothing('the HSM, as kmsuser', 'the server no longer has its password')
-      : await ask('the HSM, as kmsuser', question, target, kept),
-    ...(question.earlierPassword !== undefined && question.earlierPassword !== kept
-      ? [await ask('the HSM, by the earlier password', question, target, question.earlierPassword)]
-      : []),
-  ];
-}
-
-async function ask(
-  how: string,
-  question: HsmQuestion,
-  target: InHsm,
-  password: string | undefined,
-): Promise<Attempt> {
-  const { folder, object, file } = question;
-  return attempt(how, async () => {
-    const dataKey = await decrypt(question, target, password);
-    return assertSameFile(await folder.read(object, dataKey), file);
-  });
+  const known = [folder.storePassword(folder.keyStore(target)), question.earlierPassword];
+  return Array.fromAsync(new Set([undefined, ...known]), (password) =>
+    attempt(async () => {
+      const dataKey = await decrypt(question, target, password);
+      assertSameFile(await folder.read(object, dataKey), question.file);
+    }),
+  );
 }
 
 async function decrypt(
@@ -54,7 +36,7 @@ async function decrypt(
 ): Promise<Buffer> {
   const { key, wrapped, context } = target;
   const { trustAnchor } = folder.keyStore(target);
-  const address = { host: cluster.Hsms?.[0]?.EniIp ?? '', port: PORT };
+  const address = addressOf(cluster.Hsms?.[0]?.EniIp);
   // Accepting a locked HSM is safe, because none of the tenant's secrets are sent.
   const trust = { anchor: trustAnchor, allowLocked: true };
   const connection = await HsmConnection.connect({ address, trust });

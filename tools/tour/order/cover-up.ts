@@ -3,8 +3,7 @@ import assert from 'node:assert/strict';
 import { ApiClient } from '../../../src/cli/api-client.ts';
 import * as model from '../../../src/core/shapes/lockholm.ts';
 import { step } from '../screen.ts';
-import { lockholm, type Server } from '../server.ts';
-import { serveCopy } from './order.ts';
+import { freePort, lockholm, type Server, serve } from '../server.ts';
 
 /** Throws unless the tenant's check passes on the server, and fails on the earlier folder. */
 export async function coverUp(server: Server, earlier: string, state: string): Promise<void> {
@@ -20,11 +19,11 @@ export async function coverUp(server: Server, earlier: string, state: string): P
       '--state',
       state,
     );
-  const { entries, orders, size } = JSON.parse(await verify(server));
+  const { orders, size } = JSON.parse(await verify(server));
   assert.ok(orders > 0);
-  step(`the customer's nightly check proves ${entries} entries, ${orders} of them about the warrant`);
 
-  const forged = await serveCopy(earlier);
+  // The HSMs of the copy get another port, so that they cannot connect to the originals.
+  const forged = await serve({ data: earlier, env: { LOCKHOLM_HSM_PORT: String(await freePort()) } });
   const { endpoint, credentials } = forged;
   const api = new ApiClient({ endpoint: new URL(endpoint), region: 'us-east-1', credentials, ca: undefined });
   const { Events } = await api.call(model, 'ListEvents', { Filter: { Name: 'OrderItemDisclosed' } });
@@ -32,8 +31,7 @@ export async function coverUp(server: Server, earlier: string, state: string): P
   // Harmless calls make the log as long as it was, so that its size does not give the removal away.
   while ((await api.call(model, 'GetCheckpoint', { Fresh: true })).Size < size)
     for (let i = 0; i < 100; i++) await api.call(model, 'ListOrders', {});
-  step("on a copy, the operator removes the warrant's entries, pads the log and signs it again");
   await assert.rejects(verify(forged), /ended with 3:\n.*it was rewritten/s);
-  step("the customer's next check fails: the log was rewritten");
+  step('when the provider removes them from the log and signs it again, your next check of the log fails');
   await forged.stop();
 }

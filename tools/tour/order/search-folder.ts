@@ -1,31 +1,22 @@
-/** Searches every file in a folder for plaintext secrets, both leaked ones and those stored there by design. */
+/** Searches every file in a folder for plaintext and for secrets. */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import type { Server } from '../server.ts';
 import type { Secret } from '../tenant/tenant.ts';
 import type { TourFile } from '../tour-file.ts';
 
-export interface Searched {
-  readonly files: number;
-  readonly size: number;
-  readonly lookedFor: readonly string[];
-  /** Secrets that were found where they should not be. */
-  readonly found: readonly string[];
-  /** Files that hold plaintext secrets by design (docs/operate/operating.md). */
-  readonly openers: readonly string[];
-}
-
 interface Needle extends Secret {
   /** The file that is meant to contain this secret. */
   readonly home?: string;
 }
 
+/** Returns the secrets that are where they should not be. */
 export function searchFolder(
   folder: string,
   { lines }: TourFile,
   secrets: readonly Secret[],
   { credentials }: Pick<Server, 'credentials'>,
-): Searched {
+): readonly string[] {
   const needles: readonly Needle[] = [
     ...lines.map((line, i) => ({ name: `sample line ${i + 1} of the file`, bytes: Buffer.from(line) })),
     ...secrets.flatMap(encodingsOf),
@@ -40,20 +31,10 @@ export function searchFolder(
       home: 'seal',
     },
   ];
-  const searched = { files: 0, size: 0, found: [] as string[], openers: [] as string[] };
-  for (const path of filesIn(folder)) {
-    const content = readFileSync(path);
-    const file = relative(folder, path);
-    searched.files += 1;
-    searched.size += content.length;
-    for (const { name, bytes, home } of needles)
-      if (content.includes(bytes))
-        (file === home ? searched.openers : searched.found).push(`${name}, in ${file}`);
-  }
-  return {
-    ...searched,
-    lookedFor: [`${lines.length} lines of the file`, ...secrets.map(({ name }) => name)],
-  };
+  return filesIn(folder).flatMap((path) => {
+    const [content, file] = [readFileSync(path), relative(folder, path)];
+    return needles.flatMap(({ name, bytes, home }) => (file !== home && content.includes(bytes) ? `${name}, in ${file}` : []));
+  });
 }
 
 /** The seal has three lines, as in docs/formats/seal-file.md. */

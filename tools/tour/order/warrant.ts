@@ -10,7 +10,7 @@ import * as cloudTrail from '../../../src/core/shapes/cloudtrail.ts';
 import { orderArchivePath } from '../../../src/platform/files/data-files.ts';
 import { establishCustodians, signedBy } from '../../../test/support/custodians.ts';
 import { BUCKET } from '../arrangement.ts';
-import { fact, line, step } from '../screen.ts';
+import { step } from '../screen.ts';
 import { lockholm, type Server } from '../server.ts';
 import type { Tenant } from '../tenant/tenant.ts';
 import { assertSameFile, type TourFile } from '../tour-file.ts';
@@ -28,7 +28,6 @@ interface Parts {
 export async function followWarrant(parts: Parts): Promise<void> {
   const { data } = parts.server;
   await establishCustodians(data);
-  step('the rules: a disclosure needs two of three custodians, and counsel');
   const earlier = join(parts.folder, 'before-the-warrant');
   await copyFolder(data, earlier);
   const identity = await generateIdentity();
@@ -36,9 +35,8 @@ export async function followWarrant(parts: Parts): Promise<void> {
   await approveOrder(parts, id);
   const decrypter = new Decrypter();
   decrypter.addIdentity(identity);
-  step('the court opens the archive with its own key');
   await showArchive(parts, await decrypter.decrypt(await readFile(orderArchivePath(data, id))));
-  await showLog(parts, id);
+  await showLog(parts);
   await coverUp(parts.server, earlier, join(parts.folder, 'last-check.json'));
 }
 
@@ -48,17 +46,15 @@ async function openOrder({ server, folder }: Parts, recipient: string): Promise<
   const terms = { account: FIRST_ACCOUNT, authority: 'Example Court', law: 'US', basis: 'a search warrant' };
   const options = Object.entries({ ...terms, document, recipient, data: server.data });
   const flags = options.flatMap(([name, value]) => [`--${name}`, value]);
-  const { OrderId, List } = JSON.parse(
+  const { OrderId } = JSON.parse(
     await lockholm('orders', 'open', `s3://${BUCKET}`, '--json', ...flags),
   );
-  step(`ana records the warrant: ${List.Content} items can be produced, ${List.Statements} cannot`);
   return OrderId;
 }
 
 async function approveOrder({ server: { data }, folder }: Parts, id: string): Promise<void> {
   const produce = ['orders', 'produce', id, '--data', data];
   await assert.rejects(lockholm(...produce), /cannot do this alone/);
-  step('ana tries alone, and is refused');
   const request = await lockholm(
     ...produce,
     '--request',
@@ -71,7 +67,7 @@ async function approveOrder({ server: { data }, folder }: Parts, id: string): Pr
   const path = join(folder, 'request.json');
   await writeFile(path, JSON.stringify(signedBy(JSON.parse(request), 'ana', 'ben', 'dee')));
   await lockholm('run', path, '--data', data);
-  step('ben (custodian) and dee (counsel) approve, and the server complies');
+  step('one custodian tries alone and is refused; with a second one and counsel, the server complies');
 }
 
 async function showArchive({ tenant, file }: Parts, tar: Uint8Array): Promise<void> {
@@ -82,25 +78,20 @@ async function showArchive({ tenant, file }: Parts, tar: Uint8Array): Promise<vo
     .trim()
     .split('\n')
     .map((text) => JSON.parse(text));
-  line();
   for (const arrangement of tenant.arrangements) {
     const { content, statement } = manifest.find(({ name }) => name.endsWith(`/${arrangement.object}`));
-    assert.equal(content === undefined, arrangement === tenant.inStore, arrangement.name);
+    assert.equal(content === undefined, arrangement === tenant.inStore, arrangement.way);
     if (content) assertSameFile(read(content.path), file);
-    fact(
-      `${arrangement.number}  ${arrangement.name}`,
-      content ? 'the file, but not its key' : statement.reason,
-    );
   }
-  line();
+  step('the court gets the file from every key in KMS, but no key, and nothing from the HSMs');
 }
 
-async function showLog({ server, tenant }: Parts, id: string): Promise<void> {
+async function showLog({ server, tenant }: Parts): Promise<void> {
   const { endpoint, credentials } = server;
   const api = new ApiClient({ endpoint: new URL(endpoint), region: 'us-east-1', credentials, ca: undefined });
   const { Events = [] } = await api.call(cloudTrail, 'LookupEvents', {
     LookupAttributes: [{ AttributeKey: 'EventName', AttributeValue: 'OrderItemDisclosed' }],
   });
   assert.equal(Events.length, tenant.arrangements.length - 1);
-  step(`the customer finds ${Events.length} reads by order:${id} in CloudTrail`);
+  step(`you find these ${Events.length} reads in CloudTrail`);
 }

@@ -1,9 +1,11 @@
-/** Sets up the six arrangements with the AWS SDK. HSM users and keys have no AWS API, so they use the HSM protocol. */
+/** Sets up the arrangements with the AWS SDK. HSM users and keys have no AWS API, so they use the HSM protocol. */
 import { randomBytes } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { CreateKeyCommand, DescribeKeyCommand } from '@aws-sdk/client-kms';
+import { CreateKeyCommand } from '@aws-sdk/client-kms';
 import { CreateBucketCommand, PutObjectCommand, type ServerSideEncryption } from '@aws-sdk/client-s3';
+import { FIRST_ACCOUNT } from '../../../src/core/ids.ts';
+import type { WayId } from '../../../src/core/shapes/lockholm.ts';
 import { keyUsages, wrapMechanisms } from '../../../src/hsm/protocol/values.ts';
 import { type Arrangement, BUCKET } from '../arrangement.ts';
 import { lockholm } from '../server.ts';
@@ -25,42 +27,21 @@ async function store({ clients, file }: Parts, object: string, encryption: Encry
   await clients.s3.send(new PutObjectCommand(input));
 }
 
-export async function integrated(parts: Parts): Promise<readonly Arrangement[]> {
-  const { s3, kms } = parts.clients;
-  await s3.send(new CreateBucketCommand({ Bucket: BUCKET }));
-  await store(parts, 'sse-s3', { ServerSideEncryption: 'AES256' });
-  await store(parts, 'sse-kms', { ServerSideEncryption: 'aws:kms' });
-  const { KeyMetadata } = await kms.send(new DescribeKeyCommand({ KeyId: 'alias/aws/s3' }));
-  return [
-    {
-      number: '1',
-      name: 'SSE-S3: a box ticked',
-      object: 'sse-s3',
-      subject: `sse-s3:${KeyMetadata?.AWSAccountId}`,
-    },
-    {
-      number: '1',
-      name: 'SSE-KMS: a box ticked',
-      object: 'sse-kms',
-      subject: KeyMetadata?.Arn ?? '',
-    },
-  ];
+export const createBucket = ({ clients }: Parts) => clients.s3.send(new CreateBucketCommand({ Bucket: BUCKET }));
+
+export async function underDefaultKey(parts: Parts, way: WayId): Promise<Arrangement> {
+  await store(parts, way, { ServerSideEncryption: 'AES256' });
+  return { way, object: way, subject: `sse-s3:${FIRST_ACCOUNT}` };
 }
 
 export async function customerManaged(parts: Parts): Promise<Arrangement> {
-  const { KeyMetadata } = await parts.clients.kms.send(
-    new CreateKeyCommand({ Description: 'customer managed' }),
-  );
-  return stored(parts, KeyMetadata?.Arn ?? '', {
-    number: '2',
-    name: 'customer managed key',
-    object: 'customer-managed',
-  });
+  const { KeyMetadata } = await parts.clients.kms.send(new CreateKeyCommand({ Description: 'customer managed' }));
+  return stored(parts, KeyMetadata?.Arn ?? '', 'customer-key');
 }
 
-async function stored(parts: Parts, arn: string, about: Omit<Arrangement, 'subject'>): Promise<Arrangement> {
-  await store(parts, about.object, { ServerSideEncryption: 'aws:kms', SSEKMSKeyId: arn });
-  return { ...about, subject: arn };
+async function stored(parts: Parts, arn: string, way: WayId): Promise<Arrangement> {
+  await store(parts, way, { ServerSideEncryption: 'aws:kms', SSEKMSKeyId: arn });
+  return { way, object: way, subject: arn };
 }
 
 const emptyKey = async ({ clients }: Parts, Description: string): Promise<string> => {
@@ -75,24 +56,15 @@ export async function imported(
   const material = randomBytes(32);
   const wrapping = await wrappingKeyFor(parts.clients.kms, arn, 'RSAES_OAEP_SHA_256');
   await importInto(parts.clients.kms, arn, wrapping, wrapForImport(wrapping, material));
-  const arrangement = await stored(parts, arn, {
-    number: '3',
-    name: 'key brought along',
-    object: 'imported',
-    knownMaterial: hashOf(material),
-  });
+  const arrangement = { ...(await stored(parts, arn, 'imported-key')), knownMaterial: hashOf(material) };
   return { arrangement, material: { name: 'the imported key material', bytes: material } };
 }
 
 /** Stores the file under a key in the tenant's custom key store, which has two HSMs. */
-export async function inKeyStore(parts: Parts, storeId: string): Promise<Arrangement> {
+export async function inKeyStore(parts: Parts, storeId: string, way: WayId): Promise<Arrangement> {
   const input = { Origin: 'AWS_CLOUDHSM', CustomKeyStoreId: storeId } as const;
   const { KeyMetadata } = await parts.clients.kms.send(new CreateKeyCommand(input));
-  return stored(parts, KeyMetadata?.Arn ?? '', {
-    number: '4',
-    name: 'custom key store, connected',
-    object: 'key-store',
-  });
+  return stored(parts, KeyMetadata?.Arn ?? '', way);
 }
 
 /** Stores the file under a key exported from an HSM to KMS. Only the HSM's backup is kept (docs/use/hsm-to-kms.md). */
@@ -125,9 +97,5 @@ export async function exported(
   await lockholm('custody', 'receipt', 'add', path, '--data', data);
   await importInto(kms, arn, wrapping, wrapped);
   await cluster.deleteHsms();
-  return stored(parts, arn, {
-    number: '6',
-    name: 'made in an HSM, then imported',
-    object: 'exported',
-  });
+  return stored(parts, arn, 'exported-key');
 }

@@ -21,6 +21,12 @@ const SUBNETS = ['subnet-0a1b2c3d', 'subnet-4e5f6071'];
 const PORT = 2223;
 const ADMIN = 'admin';
 
+/** HSMs on the server's machine have an address each. Those on another machine have a port each. */
+export function addressOf(eniIp = ''): { host: string; port: number } {
+  const [host = '', port = PORT] = eniIp.split(':');
+  return { host, port: Number(port) };
+}
+
 export const newPassword = (): string => randomBytes(18).toString('base64url');
 
 export class TenantCluster {
@@ -28,8 +34,7 @@ export class TenantCluster {
   /** Only the tenant has these. */
   unlockCode = '';
   readonly adminPassword = newPassword();
-  /** This is replaced when the server restarts on another port. */
-  client: CloudHSMV2Client;
+  readonly client: CloudHSMV2Client;
   readonly #ca: CustomerCa;
 
   private constructor(id: string, client: CloudHSMV2Client, ca: CustomerCa) {
@@ -73,8 +78,7 @@ export class TenantCluster {
     const { Hsms = [] } = await this.reaches('an HSM that is awaiting approval', (seen) =>
       seen.Hsms?.some((hsm) => hsm.HsmId === hsmId && /approve/.test(hsm.StateMessage ?? '')),
     );
-    const host = Hsms.find((hsm) => hsm.HsmId === hsmId)?.EniIp ?? '';
-    const identity = await fetchUnverifiedIdentity({ host, port: PORT });
+    const identity = await fetchUnverifiedIdentity(addressOf(Hsms.find((hsm) => hsm.HsmId === hsmId)?.EniIp));
     await this.asAdmin((admin) => admin.call('approveMember', { hsmId, identity }));
     await this.reaches('two HSMs', (seen) => seen.Hsms?.every(({ State }) => State === 'ACTIVE'));
   }
@@ -126,7 +130,7 @@ export class TenantCluster {
 
   async #with<T>(work: (hsm: HsmConnection) => Promise<T>): Promise<T> {
     const { Hsms = [] } = await this.describe();
-    const address = { host: Hsms[0]?.EniIp ?? '', port: PORT };
+    const address = addressOf(Hsms[0]?.EniIp);
     const trust = { anchor: this.#ca.certificate, clusterId: this.id, allowLocked: false };
     const connection = await HsmConnection.connect({ address, trust });
     try {

@@ -1,9 +1,11 @@
-/** The tenant, who sets up the arrangements and holds the secrets that the operator lacks. */
+/** The customer, who stores the file in each way and holds the secrets that the provider lacks. */
 import type { Cluster } from '@aws-sdk/client-cloudhsm-v2';
+import type { WayId } from '../../../src/core/shapes/lockholm.ts';
 import type { Arrangement } from '../arrangement.ts';
+import { step } from '../screen.ts';
 import type { Server } from '../server.ts';
 import type { TourFile } from '../tour-file.ts';
-import { customerManaged, exported, imported, inKeyStore, integrated } from './arrangements.ts';
+import { createBucket, customerManaged, exported, imported, inKeyStore, underDefaultKey } from './arrangements.ts';
 import { type Clients, clientsOf } from './clients.ts';
 import { CustomerCa } from './customer-ca.ts';
 import { TenantCluster } from './hsm-cluster.ts';
@@ -14,67 +16,65 @@ export interface Secret {
   readonly bytes: Buffer;
 }
 
+/** The customer's account on one server of the provider. */
 export interface Tenant {
-  /** The initial arrangements. Later acts derive more from `inStore`. */
+  /** In the order of the ways. */
   readonly arrangements: readonly Arrangement[];
   readonly inStore: Arrangement;
   /** Secrets that must not be in any file of the server in clear. */
   readonly secrets: readonly Secret[];
-  /** The cluster of the key store. */
+  /** Returns the cluster of the key store. */
   cluster(): Promise<Cluster>;
-  /** Resolves once the cluster satisfies the predicate. */
-  clusterReaches(what: string, is: (cluster: Cluster) => boolean): Promise<void>;
   disconnectStore(): Promise<void>;
-  /** Recreates the clients after the server has restarted. */
-  reconnect(server: Server): void;
-  close(): void;
 }
 
 interface Parts {
   readonly server: Server;
   readonly file: TourFile;
   readonly folder: string;
-  readonly said: (what: string) => void;
 }
 
-export async function makeTenant({ server, file, folder, said }: Parts): Promise<Tenant> {
-  let clients: Clients = clientsOf(server);
-  const parts = { clients, file };
-  const made: Arrangement[] = [];
-  const add = (...some: readonly Arrangement[]) => {
-    made.push(...some);
-    for (const { number, name } of some) said(`${number}  ${name}`);
-  };
-  add(...(await integrated(parts)));
-  add(await customerManaged(parts));
+export async function storeAtProvider({ server, file, folder }: Parts): Promise<Tenant> {
+  const parts = { clients: clientsOf(server), file };
+  await createBucket(parts);
+  const inKms = [await underDefaultKey(parts, 'default-key'), await customerManaged(parts)];
   const brought = await imported(parts);
-  add(brought.arrangement);
-  said('   making a cluster of two HSMs, attended, and a key store on it');
+  step('making a cluster of HSMs to export a key from, and another for a key store');
+  const temporary = await TenantCluster.make(parts.clients.hsm, new CustomerCa());
+  const fromHsm = await exported(parts, temporary, { data: server.data, folder });
+  const tenant = await storeInHsms(parts.clients, file, 'key-store');
+  return {
+    ...tenant,
+    arrangements: [...inKms, brought.arrangement, fromHsm, tenant.inStore],
+    secrets: [...tenant.secrets, ...temporary.secrets, brought.material],
+  };
+}
+
+export async function storeInOwnHsms({ server, file }: Parts): Promise<Tenant> {
+  step('making a key store whose HSMs are on your own machine');
+  const clients = clientsOf(server);
+  await createBucket({ clients, file });
+  return storeInHsms(clients, file, 'own-hsms');
+}
+
+export async function storeOnOwnServer({ server, file }: Parts): Promise<Arrangement> {
+  step('your own Lockholm runs in front of a bucket of the provider');
+  const parts = { clients: clientsOf(server), file };
+  await createBucket(parts);
+  return underDefaultKey(parts, 'own-server');
+}
+
+async function storeInHsms(clients: Clients, file: TourFile, way: WayId): Promise<Tenant> {
   const ca = new CustomerCa();
   const cluster = await TenantCluster.make(clients.hsm, ca);
   await cluster.addHsm();
   const store = await connectedStore(clients.kms, cluster, ca);
-  const inStore = await inKeyStore(parts, store.id);
-  add(inStore);
-  said('   making another cluster with one HSM, needed only for an hour, to export a key');
-  const short = await TenantCluster.make(clients.hsm, ca);
-  add(await exported(parts, short, { data: server.data, folder }));
+  const inStore = await inKeyStore({ clients, file }, store.id, way);
   return {
-    arrangements: made,
+    arrangements: [inStore],
     inStore,
-    secrets: [
-      brought.material,
-      ...[cluster, short].flatMap((each) => each.secrets),
-      { name: 'the first password of kmsuser', bytes: Buffer.from(store.password) },
-    ],
+    secrets: [...cluster.secrets, { name: 'the first password of kmsuser', bytes: Buffer.from(store.password) }],
     cluster: () => cluster.describe(),
-    clusterReaches: async (what, is) => void (await cluster.reaches(what, is)),
     disconnectStore: () => disconnect(clients.kms, store.id),
-    reconnect(again) {
-      clients.close();
-      clients = clientsOf(again);
-      cluster.client = clients.hsm;
-    },
-    close: () => clients.close(),
   };
 }

@@ -1,20 +1,14 @@
 /** Checks that the outcome of an order agrees with the custody report. */
 import type { Report, SubjectReport } from '../../../src/custody/report/report.ts';
-import { mainActors } from '../../../src/custody/report/words.ts';
+import type { CompareEncryptionResponse } from '../../../src/core/shapes/lockholm.ts';
 import type { Arrangement } from '../arrangement.ts';
-import type { Gain } from '../order/attempt.ts';
-import type { Served } from '../order/order.ts';
-import { type Expected, expectedOf } from './expected.ts';
-import { rowOf, subjectIn, wordsOf } from './reports.ts';
+import type { Attempt, Gain } from '../order/attempt.ts';
+import { expectedOf } from './expected.ts';
+import { rowOf, subjectIn } from './reports.ts';
 
 export interface Result {
   readonly arrangement: Arrangement;
-  readonly served: Served;
   readonly obtained: Readonly<Record<Gain, boolean>>;
-  /** The verdict for an actor with exactly the tour's capabilities. */
-  readonly expected: Expected;
-  /** Whether each actor can read the file, according to the report. Keyed by actor. */
-  readonly answers: Readonly<Record<string, string>>;
   readonly contradictions: readonly string[];
 }
 
@@ -33,10 +27,10 @@ function findOptimisticVerdicts(subject: SubjectReport, gain: Gain): readonly st
     : [`${gain} was obtained, and the report does not answer "alone" for ${better.join(', ')}`];
 }
 
-export function resultOf(arrangement: Arrangement, served: Served, report: Report): Result {
+export function resultOf(arrangement: Arrangement, attempts: readonly Attempt[], report: Report): Result {
   const subject = subjectIn(report, arrangement.subject);
   const expected = expectedOf(subject, report.validAt.time);
-  const got = (gain: Gain) => served.attempts.some((attempt) => attempt.got.includes(gain));
+  const got = (gain: Gain) => attempts.some((attempt) => attempt.got.includes(gain));
   const obtained = { material: got('material'), use: got('use') };
   const contradictions = (['material', 'use'] as const).flatMap((gain) => [
     ...(obtained[gain] === expected[gain]
@@ -46,12 +40,21 @@ export function resultOf(arrangement: Arrangement, served: Served, report: Repor
         ]),
     ...(obtained[gain] ? findOptimisticVerdicts(subject, gain) : []),
   ]);
-  return {
-    arrangement,
-    served,
-    obtained,
-    expected,
-    answers: Object.fromEntries(mainActors.map((actor) => [actor, wordsOf(subject, actor)])),
-    contradictions,
-  };
+  return { arrangement, obtained, contradictions };
+}
+
+/** Returns a contradiction for each answer about the real key that differs from the comparison, which supposes one. */
+export function levelContradictions(
+  { way, subject }: Arrangement,
+  report: Report,
+  { Parties, Ways }: CompareEncryptionResponse,
+): readonly string[] {
+  const { answers } = subjectIn(report, subject);
+  return Parties.flatMap(({ Actor }, index) => {
+    const supposed = Ways.find(({ Id }) => Id === way)?.Ratings[index]?.Level;
+    const real = answers.find(({ actor }) => actor === Actor)?.level;
+    // The comparison supposes that you have the only other copy of an imported key, which nobody has declared here.
+    const isUndeclared = way === 'imported-key' && real === 'not-known' && supposed === 'only-through';
+    return real === supposed || isUndeclared ? [] : `${way}: ${Actor} gets ${real} for the real key, and ${supposed} in the comparison`;
+  });
 }

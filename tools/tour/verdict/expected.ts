@@ -13,7 +13,7 @@ const TOUR = 'the tour';
 /** The actor that can read the data folder's disk and nothing else. */
 const DISK = 'thief-of-disk';
 
-export interface Expected {
+interface Expected {
   readonly material: boolean;
   readonly use: boolean;
   /** The verdicts in cell notation: material / use. */

@@ -1,8 +1,6 @@
 /** `lockholm custody report` of the running server. */
 import { unpackReport } from '../../../src/custody/report/packed.ts';
-import { readAccessOf } from '../../../src/custody/report/read-access.ts';
 import type { Report, RowReport, SubjectReport } from '../../../src/custody/report/report.ts';
-import { shortWords } from '../../../src/custody/report/verdict-words.ts';
 import { lockholm } from '../server.ts';
 
 export async function reportOf(data: string): Promise<Report> {
@@ -24,7 +22,3 @@ export function rowOf({ rows, name }: SubjectReport, actor: string): RowReport {
   if (row === undefined) throw new Error(`the custody report of ${name} has no actor ${actor}`);
   return row;
 }
-
-/** Whether the actor can read it, in the words of the report. */
-export const wordsOf = (subject: SubjectReport, actor: string): string =>
-  shortWords(readAccessOf(rowOf(subject, actor).cells));

@@ -1,79 +1,44 @@
-/** Prints the outcome of the orders, the report's verdicts, the common claims and the cost. */
+/** Prints what the orders obtained, the comparison of the ways, and the conclusion. */
 
-import { crosswalk } from '../../../src/custody/report/crosswalk.ts';
-import { partyWords } from '../../../src/custody/report/party-names.ts';
-import type { Report } from '../../../src/custody/report/report.ts';
-import { mainActors } from '../../../src/custody/report/words.ts';
-import type { Searched } from '../order/search-folder.ts';
-import { fact, line, paragraph, table, title } from '../screen.ts';
+import { type CompareEncryptionResponse, wayIdValues } from '../../../src/core/shapes/lockholm.ts';
+import { ways } from '../../../src/custody/ways.ts';
+import { line, paragraph, table } from '../screen.ts';
 import type { Result } from './check.ts';
-import { subjectIn } from './reports.ts';
 
-export function showSearch({ files, lookedFor, found, openers }: Searched): void {
-  paragraph(
-    `It reads the data folder, ${files} files, and looks for ${lookedFor.length} things in clear: lines of the file, keys, ` +
-      `passwords. ${found.length === 0 ? 'It finds none of them' : `FOUND: ${found.join('; ')}`}. Stored there by design: ${openers.join('; ')}.`,
-  );
-}
-
-/** One screen: what was obtained, how, and what was not tried. */
-export function showServed(results: readonly Result[]): void {
-  line();
-  const yes = (is: boolean) => (is ? 'OBTAINED' : 'not obtained');
+export function showObtained(results: readonly Result[]): void {
+  const word = (isObtained: boolean) => (isObtained ? 'OBTAINED' : 'no');
   table([
-    ['', 'WAY TO ENCRYPT', 'THE KEY', 'THE FILE'],
-    ...results.map(({ arrangement: { number, name }, obtained }) => [
-      number,
-      name,
-      yes(obtained.material),
-      yes(obtained.use),
-    ]),
+    ['', 'Way to encrypt', 'The key', 'The file', 'How'],
+    ...results.map((result) => {
+      const { arrangement, obtained } = result;
+      const number = String(wayIdValues.indexOf(arrangement.way) + 1);
+      return [number, ways[arrangement.way].name, word(obtained.material), word(obtained.use), howOf(result)];
+    }),
   ]);
-  line();
-  const attempts = results.flatMap(({ arrangement, served }) =>
-    served.attempts.map((attempt) => ({ ...attempt, number: arrangement.number })),
-  );
-  for (const [how, tried] of Map.groupBy(attempts, (attempt) => attempt.how)) {
-    const opened = [...new Set(tried.flatMap(({ got, number }) => (got.length > 0 ? number : [])))];
-    fact(how, opened.length > 0 ? `opens ${opened.join(', ')}` : (tried[0]?.said ?? ''));
-  }
-  fact('not tried', [...new Set(results.flatMap(({ served }) => served.notAttempted))].join('; '));
-  for (const { arrangement, contradictions } of results)
-    for (const contradiction of contradictions) fact(`CONTRADICTION in ${arrangement.number}`, contradiction);
+  paragraph('The tour did not read memory or change software. The provider could, and would then have key 5 as well.');
 }
 
-export function showTable(results: readonly Result[]): void {
-  title('Who can read the file? As `lockholm custody report` answered at that moment:');
+function howOf({ arrangement, obtained }: Result): string {
+  if (obtained.material) return 'the seal on the disk opens the stored key';
+  if (obtained.use) return 'the server has the HSMs decrypt';
+  return arrangement.way === 'own-server' ? 'the bucket has only encrypted data' : 'the HSMs refuse, even the earlier password';
+}
+
+/** Parties whose answers are all equal share a column. */
+export function showComparison({ Parties, Ways }: CompareEncryptionResponse): void {
+  const columns = Map.groupBy(
+    Parties.map(({ Name }, index) => ({ Name, answers: Ways.map(({ Ratings }) => Ratings[index]?.Answer ?? '') })),
+    ({ answers }) => answers.join(),
+  );
+  const merged = [...columns.values()];
+  const heads = merged.map((same) => same.map(({ Name }) => Name.replace(/^The /, '')).join(', '));
   table([
-    ['', 'WAY TO ENCRYPT', ...mainActors.map(partyWords)],
-    ...results.map(({ arrangement, answers }) => [
-      arrangement.number,
-      arrangement.name,
-      ...mainActors.map((actor) => answers[actor] ?? ''),
-    ]),
+    ['', 'Way to encrypt', ...heads.map((head) => head.charAt(0).toUpperCase() + head.slice(1))],
+    ...Ways.map(({ Name }, row) => [String(row + 1), Name, ...merged.map(([first]) => first?.answers[row] ?? '')]),
   ]);
+  const price = ways['key-store'].usd.toLocaleString('en');
+  paragraph(`Ways 1 to 5 all leave the key with the provider, although the fifth costs $${price} a month on AWS.`);
+  paragraph('Your own HSMs keep the key from it, but not the data, unless you disconnect them and stop reading too.');
+  paragraph('Only way 8 keeps the provider out while you use the data. Then you must guard your own machine.');
   line();
-  paragraph(
-    'The report counts what the tour did not try, such as reading memory. Nobody declared anything here, so it assumes the worst: one machine, one user, both the operator’s.',
-  );
-}
-
-/** Prints the common claim about each arrangement that the tour created, followed by what is true here. */
-export function showCrosswalk(results: readonly Result[], reports: ReadonlyMap<Result, Report>): void {
-  title('Common claims, and what the tour found:');
-  for (const row of crosswalk) {
-    const own = results.filter((result) => {
-      const report = reports.get(result);
-      return report && subjectIn(report, result.arrangement.subject).arrangements.includes(row.arrangement);
-    });
-    if (own.length === 0) continue;
-    const numbers = [...new Set(own.map(({ arrangement }) => arrangement.number))].join(', ');
-    paragraph(`${numbers} ${row.arrangement}. Said: “${row.commonlySaid}”`);
-    paragraph(row.here, '     ');
-  }
-}
-
-export function showCost({ cost }: Report): void {
-  title('What it costs at AWS’s list price:');
-  table(cost.figures.map(({ what, usd, how }) => [`$${usd.toFixed(2)}`.padStart(9), `${what} (${how})`]));
 }
