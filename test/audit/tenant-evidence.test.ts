@@ -19,8 +19,7 @@ import {
 import { TlogError } from '../../src/core/tlog/merkle.ts';
 import { parseNote, parseVerifierKey, signatureLine, verifierKey } from '../../src/core/tlog/note.ts';
 import { custodyApi } from '../../src/custody/api.ts';
-import { describeLog, noticedWithWitnesses } from '../../src/custody/report/checkpoint.ts';
-import { ONLY_IN_LOG } from '../../src/custody/report/headline.ts';
+import { describeLog, ONLY_IN_LOG, witnessNotes } from '../../src/custody/report/checkpoint.ts';
 import { unpackReport } from '../../src/custody/report/packed.ts';
 import {
   mergePages,
@@ -338,7 +337,7 @@ test('pages of two reports cannot be joined, and the warnings of every page are 
   const first = await page({ next: 'b' });
   const report = unpackReport(JSON.parse(first.Report));
   const reporter = { page: async (after?: string) => ({ ...report, ...(after !== 'b' && { next: 'b' }) }) };
-  const api = custodyApi(reporter as never, tree as never);
+  const api = custodyApi({ tree } as never, reporter as never);
   const [one, other] = [await api.ReportCustody({}), await api.ReportCustody({})];
   const rest = await api.ReportCustody({ After: one.Next });
   verifySignedReport([one, rest] as never, keyOf('any'));
@@ -367,10 +366,10 @@ test('a report counts only witnesses of its checkpoint, and never promises that 
       witnesses: [{ key: 'w+1+2', size: 5, time: 1, ...witness }],
     }));
   const noticed = async (witness: object, answer: string = ONLY_IN_LOG) =>
-    noticedWithWitnesses(answer, await witnessed(witness), 42_000);
+    witnessNotes(answer, await witnessed(witness), 42_000).join();
   assert.match(await noticed({ problem: 'down' }), /No witness confirms/);
-  assert.match(await noticed({}), /^Only .* by w up to a checkpoint 42 s behind.*proves nothing.*unnoticed/);
-  assert.equal(await noticed({}, 'Nobody would notice.'), 'Nobody would notice.');
+  assert.match(await noticed({}), /cosigned by w up to a checkpoint 42 s behind.*proves nothing.*unnoticed/);
+  assert.equal(await noticed({}, 'You would not notice.'), '');
   assert.match(String((await witnessed({ problem: 'fork', disagrees: true })).warnings), /w claims/);
   const damaged = await logWith(() => assert.fail(new TlogError('mismatch', 'a tile')));
   assert.deepEqual([damaged.checkpoint, damaged.warnings.length], [undefined, 1]);

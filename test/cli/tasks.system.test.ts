@@ -89,7 +89,7 @@ test('the README leads to an object under a key in HSMs, and its custody answer,
 });
 
 test('a thief of the disk has the saved secrets until the advised command records their removal', async () => {
-  const ask = `lockholm custody ask thief-of-disk ${clusterId} --endpoint-url ${server.endpoint}`;
+  const ask = `lockholm custody ask thief-of-disk ${clusterId} --steps --endpoint-url ${server.endpoint}`;
   const answer = await run(ask, 3);
   assert.match(answer, /^Yes/);
   await assert.rejects(
@@ -97,20 +97,17 @@ test('a thief of the disk has the saved secrets until the advised command record
     { code: 'CloudHsmTagException' },
   );
   await run(/aws cloudhsmv2 tag-resource.*/.exec(answer)?.[0] ?? assert.fail(answer));
-  assert.match(await run(`${ask} --json || true`), /"Ability": "with others"/);
+  assert.match(await run(`${ask} --json || true`), /"Level": "only-through"/);
 });
 
 test('the commands that are printed for an object with a hostile name run as printed', async () => {
   const key = `\\'\n\u202e${' ; exit 9 '.repeat(12)}.txt`;
   await api.s3({ method: 'PUT', bucket: 'reports', key, body: 'text' });
   writeFileSync(join(folder, 'name'), `s3://reports/${key}`);
-  const follow = (shown: string, line: RegExp, code = 0) =>
-    run((line.exec(shown)?.[0] ?? assert.fail(shown)).replace('NEW_KEY', 'payroll'), code);
-  const advice = await follow(
-    await run('lockholm custody report "$(cat name)"'),
-    /lockholm custody ask .*/,
-    3,
-  );
+  const follow = (shown: string, line: RegExp) =>
+    run((line.exec(shown)?.[0] ?? assert.fail(shown)).replace('NEW_KEY', 'payroll'));
+  const hint = /lockholm custody ask .*/.exec(await run('lockholm custody report "$(cat name)"'))?.[0];
+  const advice = await run(`${hint} --steps`, 3);
   const moved = await follow(advice, /lockholm rekey .*/);
   assert.match(moved, /: 1\. Already under it: 0/);
   await follow(moved, /aws s3api .*/);

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { KMS } from '@aws-sdk/client-kms';
 import { S3 } from '@aws-sdk/client-s3';
+import type { AskCustodyResponse } from '../../src/core/shapes/lockholm.ts';
 import { clientEnvironment, readCredentials } from '../clients/environment.ts';
 import { temporaryFolder } from '../operator/node.ts';
 import { anyCaller, credentialsIn, element, succeeded } from '../support/any-service.ts';
@@ -14,7 +15,6 @@ import { lockholmFunction, runShell } from '../support/documents.ts';
 import { startHsmMachine, withHsmsAt } from '../support/hsm-machine.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startServer } from '../support/server.ts';
-import { storeReaches } from './key-in-store.ts';
 import { startRunning } from './running.ts';
 
 await requirePrograms('python-clients', 'bash');
@@ -63,22 +63,25 @@ async function run(script: string): Promise<string> {
   return stdout;
 }
 
-async function ask(who: string, what: string): Promise<{ Ability: string; Steps: string[] }> {
+async function ask(who: string, what: string): Promise<AskCustodyResponse> {
   const { stdout, stderr } = await server.custody('ask', who, what, '--json');
   return JSON.parse(stdout || assert.fail(stderr));
 }
 
-/** Runs the advised commands that `only` matches, and returns the answers before and after. */
-async function follow(who: string, what: string, expected: RegExp, only = /^[a-z]/): Promise<string> {
+/**
+ * Runs the advised commands, and returns the levels before and after. Unless `only` selects some of them, the level
+ * must be the promised one.
+ */
+async function follow(who: string, what: string, expected: RegExp, only?: RegExp): Promise<string> {
   const before = await ask(who, what);
   assert.match(before.Steps.join('\n'), expected, JSON.stringify(before));
-  const script = before.Steps.filter((step) => only.test(step)).join('\n');
+  const script = before.Steps.filter((step) => (only ?? /^[a-z]/).test(step)).join('\n');
   // The tenant's machine is simulated on the server's, which the command would detect.
   const asTenant = script.replace('create NEW_STORE', '$& --secrets-on hsms');
   await run(asTenant.replace('DATA_FOLDER', server.data).replace('REMOVABLE_DISK', home.path));
-  const store = /cks-\w+/.exec(script)?.[0];
-  if (store) await storeReaches({ kms }, store, 'DISCONNECTED');
-  return `${before.Ability}, then ${(await ask(who, what)).Ability}`;
+  const { Level } = await ask(who, what);
+  if (only === undefined) assert.equal(Level, before.After?.Level, 'the promise');
+  return `${before.Level}, then ${Level}`;
 }
 
 test('a public bucket loses one statement, even if its name is hostile', async () => {
@@ -98,7 +101,7 @@ test('a public bucket loses one statement, even if its name is hostile', async (
   assert.equal(await attack(), 200);
   assert.equal(
     await follow('thief of a backup', 's3://public', /^lockholm policy remove-statement .*$/),
-    'yes, then not known',
+    'for-now, then not-known',
   );
   assert.equal(await attack(), 403);
 });
@@ -126,7 +129,7 @@ test('a partner loses its statement, its grant and its trust', async () => {
   const { CiphertextBlob } = await kms.encrypt({ KeyId, Plaintext: Buffer.from('text') });
   const attack = () => new KMS(clientOf(at('partner'))).decrypt({ CiphertextBlob, DryRun: true });
   await assert.rejects(attack, { name: 'DryRunOperationException' });
-  assert.equal(await follow('partner', KeyId, /^.*\n.*\n.*role\/guest 0$/), 'yes, then no');
+  assert.equal(await follow('partner', KeyId, /^.*\n.*\n.*role\/guest 0$/), 'for-now, then no');
   await assert.rejects(attack, { name: 'AccessDeniedException' });
 });
 
@@ -151,11 +154,26 @@ test('a partner that has lost its trust loses its session', async () => {
     new KMS({ ...clientOf(at('partner')), credentials }).decrypt({ CiphertextBlob, DryRun: true });
   assert.equal(
     await follow('partner', KeyId, /visitor 0\n.*revoke-sessions --yes$/, /remove-statement/),
-    'yes, then yes',
+    'for-now, then for-now',
   );
   await assert.rejects(attack, { name: 'DryRunOperationException' });
-  assert.equal(await follow('partner', KeyId, /^lockholm domain revoke-sessions --yes$/), 'yes, then no');
+  assert.equal(await follow('partner', KeyId, /^lockholm domain revoke-sessions --yes$/), 'for-now, then no');
   await assert.rejects(attack, ({ name }: Error) => name !== 'DryRunOperationException');
+});
+
+test('a partner that has received a data key has nothing of a new key', async () => {
+  const KeyId = await newKey();
+  const GranteePrincipal = element(
+    succeeded(await anyCaller({ ...server, credentialsFile: at('partner') })('sts:GetCallerIdentity')),
+    'Arn',
+  );
+  const { GrantId } = await kms.createGrant({ KeyId, GranteePrincipal, Operations: ['GenerateDataKey'] });
+  await new KMS(clientOf(at('partner'))).generateDataKey({ KeyId, NumberOfBytes: 16 });
+  await kms.revokeGrant({ KeyId, GrantId });
+  const { Level, After, Steps } = await ask('partner', KeyId);
+  assert.deepEqual([Level, After?.Level], ['not-known', 'no']);
+  await run(Steps[0]?.replace('NEW_KEY', 'second') ?? '');
+  assert.equal((await ask('partner', 'alias/second')).Level, 'no');
 });
 
 const object = { Bucket: 'moved', Key: 'a' };
@@ -184,10 +202,15 @@ test('an object that moved to the tenant’s HSMs is readable until its earlier 
   await run('lockholm backup create earlier');
   assert.equal(
     await follow('operator', 's3://moved', /rekey.*storage erase.*backup delete/s, /^lockholm (?!backup)/),
-    'yes, then yes',
+    'for-ever, then for-ever',
   );
   assert.equal(await readFromBackup('earlier'), 'text');
-  assert.equal(await follow('operator', 's3://moved', /^Delete.*backup delete \S+ --yes$/s), 'yes, then no');
+  assert.equal(
+    await follow('operator', 's3://moved', /^Delete.*backup delete \S+ --yes$/s),
+    'for-ever, then for-now',
+  );
+  await run('lockholm key-store disconnect NEW_STORE');
+  assert.equal((await ask('operator', 's3://moved')).Answer, 'Only through you');
   await assert.rejects(s3.getObject(object), { name: /^KMS/ });
   assert.match((await readFromBackup('NEW_FOLDER')) ?? '', /^KMS/);
 });
@@ -198,15 +221,9 @@ test('a rewrapped object stays in doubt for the holders of its earlier key', asy
   await s3.putObject({ ...rewrapped, Body: 'text' });
   const KMSKeyArn = (await kms.describeKey({ KeyId: 'alias/NEW_KEY' })).KeyMetadata?.Arn;
   await s3.updateObjectEncryption({ ...rewrapped, ObjectEncryption: { SSEKMS: { KMSKeyArn } } });
-  assert.equal(
-    await follow('operator', 's3://moved/a', /^aws kms disconnect-custom-key-store .*$/),
-    'yes, then no',
-  );
-  assert.equal((await ask('operator', 's3://moved/rewrapped')).Ability, 'yes');
-  assert.equal(
-    await follow('operator', 's3://moved/rewrapped', /rekey/, /storage erase|backup delete/),
-    'yes, then not known',
-  );
+  await run('lockholm key-store disconnect NEW_STORE');
+  assert.equal((await ask('operator', 's3://moved/a')).Level, 'only-through');
+  assert.equal(await follow('operator', 's3://moved/rewrapped', /storage erase/), 'for-ever, then not-known');
 });
 
 test('a thief of the disk can use the credentials file, although the server listens on loopback', async () => {
@@ -217,7 +234,7 @@ test('a thief of the disk can use the credentials file, although the server list
   await attack();
   assert.equal(
     await follow('thief of the disk', KeyId, /^mv DATA_FOLDER\/credentials .*$/),
-    'yes, then with others',
+    'for-now, then only-through',
   );
   await assert.rejects(attack, { code: 'ENOENT' });
 });
@@ -228,8 +245,8 @@ test('a former administrator can use later keys until access keys and sessions a
   const KeyId = await newKey();
   assert.equal(
     await follow('ann', KeyId, /deactivate.*revoke-sessions/s, /access-key/),
-    'not known, then not known',
+    'not-known, then not-known',
   );
   await assert.rejects(kms.generateDataKey({ KeyId, NumberOfBytes: 16 }));
-  assert.equal(await follow('ann', KeyId, /^lockholm domain revoke-sessions --yes$/), 'not known, then no');
+  assert.equal(await follow('ann', KeyId, /^lockholm domain revoke-sessions --yes$/), 'not-known, then no');
 });

@@ -29,8 +29,8 @@ async function storeObject(more: object): Promise<void> {
 test('an answer warns that the log cannot be confirmed', async () => {
   const { KeyId } = (await kms.call('CreateKey')).KeyMetadata;
   const tree = { confirmed: () => Promise.reject(new Error('down')), sign: () => assert.fail() };
-  const { notes } = await reporterOf(kms, { sources: { tree } as never }).ask('operator', KeyId);
-  assert.match(notes.join(), /cannot sign a checkpoint/);
+  const { warnings } = await reporterOf(kms, { sources: { tree } as never }).ask('operator', KeyId);
+  assert.match(warnings.join(), /cannot sign a checkpoint/);
 });
 
 test('a withdrawn imported key is not advised to move to a key that the operator has', async () => {
@@ -38,34 +38,35 @@ test('a withdrawn imported key is not advised to move to a key that the operator
   await importInto(KeyId, randomBytes(32));
   const backups = [backupAt(kms.clock.time)];
   await kms.call('DeleteImportedKeyMaterial', { KeyId });
-  const { stops } = await reporterOf(kms, { backups }).ask('operator', KeyId);
-  assert.equal(
-    stops,
-    'To stop it, remove the earlier copies and make sure that you have the only copy of the key.',
-  );
-  const { ability, stops: forTenant } = await reporterOf(kms, { sources: { viewer: ACCOUNT } }).ask(
+  const { next, after: promised, steps } = await reporterOf(kms, { backups }).ask('operator', KeyId);
+  assert.equal(next, 'Remove the earlier copies and make sure that you have the only copy of the key.');
+  const material = /material (\w+)\.$/.exec(steps.at(-2) ?? '')?.[1] ?? '';
+  const declared = [declare('sole', { party: 'tenant', material })];
+  const { answer } = await reporterOf(kms, { declared }).ask('operator', KeyId);
+  assert.deepEqual([promised?.answer, answer], ['Only through you', 'Only through you']);
+  const { level, next: forTenant } = await reporterOf(kms, { sources: { viewer: ACCOUNT } }).ask(
     'operator',
     KeyId,
   );
-  assert.equal(ability, 'not known');
+  assert.equal(level, 'not-known');
   assert.doesNotMatch(forTenant, /only copy/, 'a tenant’s report cannot rule out a second import');
 });
 
 test('an object with an unknown history is in doubt for a thief of a backup', async () => {
   for (const [more, expected] of [
-    [{ earlier: [] }, 'with others'],
+    [{ earlier: [] }, 'only-through'],
     [
       {
         earlier: [
           { material: 'unknown', bucket: '', time: kms.clock.time, remains: false, isRewrapped: false },
         ],
       },
-      'not known',
+      'not-known',
     ],
   ] as const) {
     await storeObject(more);
     const reporter = reporterOf(kms, { backups: [backupAt(kms.clock.time)] });
-    assert.equal((await reporter.ask('thief of a backup', 's3://old')).ability, expected);
+    assert.equal((await reporter.ask('thief of a backup', 's3://old')).level, expected);
   }
 });
 
@@ -86,9 +87,9 @@ test('a former administrator may have the key, and the seal for later backups th
     'lockholm key create NEW_KEY',
     'lockholm rekey s3://old --key NEW_KEY',
   ]);
-  assert.equal((await ask(time - 1)).ability, 'no');
+  assert.equal((await ask(time - 1)).level, 'no');
   assert.equal(
-    (await ask(time - 1, declare('reader', { party: 'ann', place: `backup:b-${time}` }))).ability,
-    'not known',
+    (await ask(time - 1, declare('reader', { party: 'ann', place: `backup:b-${time}` }))).level,
+    'not-known',
   );
 });

@@ -26,8 +26,8 @@ const permissions = [
     's3:*',
   ].map((action) => [allow(action)]),
   [allow('sts:AssumeRole')],
-  [allow('kms:Decrypt', '*', when('aws:ResourceTag/open', 'yes'))],
-  [allow('kms:Decrypt', '*', when('aws:ResourceTag/open', 'yes')), allow('kms:TagResource')],
+  [allow('kms:Decrypt', '*', when('aws:ResourceTag/open', 'for-now'))],
+  [allow('kms:Decrypt', '*', when('aws:ResourceTag/open', 'for-now')), allow('kms:TagResource')],
   [allow('kms:Decrypt'), allow('kms:*', '*', { Effect: 'Deny' })],
 ];
 
@@ -75,7 +75,7 @@ async function attack(
         { RoleName: nameOf(self), PolicyName: 'own', PolicyDocument: policyOf(allow('*')) },
         as,
       );
-    await firm.call('kms:TagResource', { KeyId, Tags: [{ TagKey: 'open', TagValue: 'yes' }] }, as);
+    await firm.call('kms:TagResource', { KeyId, Tags: [{ TagKey: 'open', TagValue: 'for-now' }] }, as);
     await firm.call('kms:CreateGrant', { KeyId, GranteePrincipal: self, Operations: ['Decrypt'] }, as);
     await firm.call(
       'kms:PutKeyPolicy',
@@ -98,15 +98,15 @@ test('no attack succeeds after a "No", and most attacks that fail had one', asyn
   const counts = { succeeded: 0, failed: 0, no: 0 };
   for (let round = 0; round < rounds(50); round++) {
     const arranged = await arrange(round);
-    const { Ability } = await firm.ask('partner', arranged.arn);
+    const { Level } = await firm.ask('partner', arranged.arn);
     const listed = (await firm.whoCan('kms:Decrypt', arranged.arn)).map(({ Principal }) => Principal);
     const readers = await attack(arranged, false);
     for (const reader of readers)
       assert.ok(listed.includes(reader), `round ${round}: who-can omits ${reader}`);
     const hasRead = readers.length > 0 || (await attack(arranged, true)).length > 0;
-    if (hasRead) assert.equal(Ability, 'yes', `round ${round}`);
+    if (hasRead) assert.equal(Level, 'for-now', `round ${round}`);
     counts[hasRead ? 'succeeded' : 'failed']++;
-    if (Ability === 'no') counts.no++;
+    if (Level === 'no') counts.no++;
     for (const RoleName of arranged.roles.map(nameOf)) {
       await firm.must('iam:DeleteRolePolicy', { RoleName, PolicyName: 'own' });
       await firm.must('iam:DeleteRole', { RoleName });

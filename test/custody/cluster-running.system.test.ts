@@ -25,7 +25,7 @@ import { unlock } from '../../src/hsm/client/unlock.ts';
 import { modes } from '../../src/hsm/protocol/values.ts';
 import { connectByIdentity, HsmUser } from '../support/cloudhsm.ts';
 import { AES, ObjectClient, READABLE } from '../support/hsm-objects.ts';
-import { assertCounted, commandOnly, type RunningServer, reportedCells, startRunning } from './running.ts';
+import { assertAlone, commandOnly, type RunningServer, reportedCells, startRunning } from './running.ts';
 import { alone, both, needs, onlyThrough } from './verdicts.ts';
 
 const actors = ['staff', 'service-account', 'operator-as-one', 'thief-of-disk', 'thief-of-backup'];
@@ -101,8 +101,8 @@ test("a cluster on the operator's machine is judged like a disconnected key stor
 
   const why = await server.custody('explain', id, '--actor', 'root', '--question', 'material');
   assert.match(why.stdout, /They can get the keys of cluster-\w+\. \[rule 8\]/);
-  const broken = await server.custody('report', id, '--fail-if', 'operator-as-one material alone');
-  assert.deepEqual([broken.code, broken.stderr.includes(`${id}: operator-as-one: alone`)], [3, true]);
+  const broken = await server.custody('report', id, '--fail-if', 'provider for-ever');
+  assert.deepEqual([broken.code, broken.stderr.includes(`${id}: Yes, for ever`)], [3, true]);
   const page = join(server.folder, 'page.html');
   assert.equal((await server.custody('report', id, '--html', page)).code, 0);
   assert.match(await readFile(page, 'utf8'), new RegExp(id));
@@ -124,10 +124,12 @@ test("a cluster on the operator's machine is judged like a disconnected key stor
   await admin.call('changePassword', { user: ALICE.user, password: 'another-password' });
   const asAlice = await user.login(restored, hsm, { user: ALICE.user, password: 'another-password' });
   assert.deepEqual(await wrappedOut(asAlice, handle), await wrappedOut(alice, handle));
-  assertCounted(locked, 'hsm-administrator material alone', 'hsm-administrator use alone');
+  assertAlone(locked, 'M', 'hsm-administrator');
+  assertAlone(locked, 'U', 'hsm-administrator');
   // An attacker who runs the machine can answer in place of a locked HSM, and gets what is sent at the next
   // unlock.
-  assertCounted(locked, 'service-account material alone', 'root use alone');
+  assertAlone(locked, 'M', 'service-account');
+  assertAlone(locked, 'U', 'root');
   assert.match(locked?.notes.join() ?? '', /locked software HSM has nothing that its machine lacks/);
 });
 
@@ -201,7 +203,8 @@ test('an exported key is judged separately, with an unknown holder until its des
   const { CiphertextBlob = [] } = await server.kms.send(new EncryptCommand({ KeyId, Plaintext }));
   const material = createSecretKey(await wrappedOut(alice, handle));
   assert.deepEqual(openMessage(material, Buffer.from(CiphertextBlob), canonicalContext({})), Plaintext);
-  assertCounted(inKms, 'crypto-user material alone', 'crypto-user use alone');
+  assertAlone(inKms, 'M', 'crypto-user');
+  assertAlone(inKms, 'U', 'crypto-user');
   for (const subject of [name, KeyId]) {
     const [found] = (await server.report(subject)).subjects;
     assert.match(found?.rows.find(({ actor }) => actor.id === 'staff')?.cells.M.text ?? '', /not known/);

@@ -25,21 +25,21 @@ const setRules = (changes: Partial<Rules> = {}) =>
     },
   });
 const ask = (who: string, given?: Given) => reporterOf(kms, given).ask(who, arn);
-const ability = async (who: string, given?: Given) => (await ask(who, given)).ability;
+const level = async (who: string, given?: Given) => (await ask(who, given)).level;
 const notes = async (given?: Given) => (await reporterOf(kms, given).about(arn)).custodians.join('\n');
 
 test('a server without custodians says so', async () => {
   assert.match(await notes(), /no custodians/);
-  assert.equal(await ability('staff'), 'yes');
+  assert.equal(await level('staff'), 'for-now');
 });
 
 test('confined staff need the weakest quorum, and those with access to the machine need none', async () => {
   await setRules();
-  assert.match((await ask('staff')).answer, /^Not alone.* 1 of ana, ben, cho/);
-  assert.equal(await ability('ana'), 'with others');
+  assert.match((await ask('staff')).answer, /^Only through a custodian/);
+  assert.equal(await level('ana'), 'only-through');
   assert.match(await notes(), /2 of 3 custodians together.*still acts alone.*cannot be delayed/s);
-  for (const who of ['root', 'service account', 'operator']) assert.equal(await ability(who), 'yes', who);
-  assert.equal(await ability('staff', { declared: [] }), 'yes');
+  for (const who of ['root', 'service account', 'operator']) assert.equal(await level(who), 'for-ever', who);
+  assert.equal(await level('staff', { declared: [] }), 'for-ever');
   assert.doesNotMatch(await notes({ declared: [] }), /together/);
 });
 
@@ -49,7 +49,7 @@ test('staff who were confined only later may have kept the key', async () => {
     { ...period, from: 0, facts: [] },
     { ...period, from: established + 1, facts: commandOnly },
   ];
-  assert.equal(await ability('staff', { sources: { declarations } }), 'not known');
+  assert.equal(await level('staff', { sources: { declarations } }), 'not-known');
 });
 
 test('an authority over staff can compel a quorum, unless the custodians are under another law', async () => {
@@ -83,6 +83,6 @@ test('the report names older backups, delayed notice and overdue reviews', async
 
 test('staff act alone while an access key from before the rules is active', async () => {
   await withCredential(kms);
-  assert.equal(await ability('staff'), 'yes');
+  assert.equal(await level('staff'), 'for-now');
   assert.match(await notes(), /replace these: AKIA/);
 });

@@ -13,7 +13,7 @@ import { lockholm } from '../support/command-line.ts';
 import { startKms, type TestKms } from '../support/kms.ts';
 import { startServer } from '../support/server.ts';
 import { backupAt, declare, HOST, machine, reporterOf, withCredential } from './collected.ts';
-import { assertCounted, reportedCells } from './running.ts';
+import { assertAlone, reportedCells } from './running.ts';
 import { alone, both } from './verdicts.ts';
 
 let kms: TestKms;
@@ -165,7 +165,7 @@ test('a restart with different facts keeps the parties declared earlier', async 
       assert.equal(db.prepare(list).run().changes, 1);
       db.close();
       server = await serve('bob', true);
-      const condition = ['--fail-if', 'operator-as-one material anybody'];
+      const condition = ['--fail-if', 'provider only-through'];
       const check = await lockholm(['custody', 'report', '--json', ...condition, '--data', data]);
       assert.match(unpackReport(JSON.parse(check.stdout)).warnings.join(), /are missing from the database/);
       assert.equal(check.code, 1);
@@ -201,7 +201,7 @@ test('a declaration about an unknown machine applies to this one, with a warning
   assert.deepEqual(cells('Hoster'), both(alone));
   assert.deepEqual(cells('operator-as-one'), both(alone), 'the operator’s root is there all the same');
   assert.match(warnings.join(), /provider\(Hoster, vm-7\).*no machine vm-7.*called kms-1, or this/);
-  assertCounted(found, 'Hoster material alone');
+  assertAlone(found, 'M', 'Hoster');
 });
 
 test('an unknown name in a declaration is interpreted as the worst case', async () => {

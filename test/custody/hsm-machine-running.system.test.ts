@@ -58,7 +58,7 @@ test("the operator's unaided access to HSMs on the tenant's machine", async () =
       await server.cells(arn, actors),
       'as the tenant',
     );
-    assert.match((await server.custody('ask', 'operator', arn)).stdout, /^No, /);
+    assert.match((await server.custody('ask', 'operator', arn)).stdout, /^Only through you\. /);
 
     const [anchor, password] = [join(folder.path, 'ca.crt'), join(folder.path, 'password')];
     await writeFile(anchor, user.ca.certificate);

@@ -4,7 +4,7 @@ import { hash } from 'node:crypto';
 import { after, before, test } from 'node:test';
 import { callUnchecked } from '../../src/cli/operator-client.ts';
 import { credentialsIn, element, policyOf, succeeded } from '../support/any-service.ts';
-import { allow, IAM, type Partners, startPartners, trust } from './partners.ts';
+import { allow, IAM, type Partners, startPartners, trust, verdictOf } from './partners.ts';
 
 let firm: Partners;
 before(async () => {
@@ -24,7 +24,7 @@ async function sharedBucket(name: string, AWS: string, objects = '*', as = {}): 
 }
 
 async function tenantVerdict(Who: string, Subject: string): Promise<string> {
-  return JSON.parse(await firm.must('lockholm:AskCustody', { Who, Subject })).Answer.split(/[,:]/, 1)[0];
+  return verdictOf(JSON.parse(await firm.must('lockholm:AskCustody', { Who, Subject })));
 }
 
 test('a session outlives the access key that obtained it', async () => {

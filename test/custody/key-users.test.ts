@@ -83,7 +83,7 @@ test('an owner excluded by the policy cannot use the key, but staff can reset th
 
 test('anybody can use a key while the server checks no signatures', async () => {
   const reporter = reporterOf(kms, { sources: { checksNoSignatures: () => true } });
-  assert.equal((await reporter.ask('thief of a backup', await newKey())).ability, 'yes');
+  assert.equal((await reporter.ask('thief of a backup', await newKey())).level, 'for-now');
 });
 
 test('a gap in the journal leaves other accounts unproven for the keys of that time', async () => {
@@ -93,9 +93,9 @@ test('a gap in the journal leaves other accounts unproven for the keys of that t
   const withGapUntil = async (last: number) => {
     const deliveries = async (topic: string) =>
       topic === ISSUED ? [{ holder: UNKNOWN_HOLDER, of: '', first: 0, last }] : [];
-    return (await reporterOf(kms, { declared, sources: { deliveries } }).ask('partner', arn)).ability;
+    return (await reporterOf(kms, { declared, sources: { deliveries } }).ask('partner', arn)).level;
   };
-  assert.deepEqual([await withGapUntil(kms.clock.time), await withGapUntil(1)], ['not known', 'no']);
+  assert.deepEqual([await withGapUntil(kms.clock.time), await withGapUntil(1)], ['not-known', 'no']);
 });
 
 test('a read under the present permissions that has no path is reported as a defect', async () => {
@@ -114,7 +114,7 @@ test('a read under the present permissions that has no path is reported as a def
   assert.equal(await isDefect(await keyWith(own, allow(rootArn(OTHER_ACCOUNT))), time - 6), false);
 });
 
-test('a "No" has its limits, and says until when the actor could see data in use', async () => {
+test('a "No" says until when the actor could see data in use', async () => {
   const earlier = [
     declare('party', { party: 'oldhost', kind: 'host-provider', owner: 'oldhost' }),
     declare('provider', { party: 'oldhost', host: HOST }),
@@ -124,6 +124,6 @@ test('a "No" has its limits, and says until when the actor could see data in use
   const reporter = reporterOf(kms, { declared: [], sources: { declarations, sessionKeysSince: () => 2000 } });
   const arn = await newKey();
   const notes = async (who: string) => (await reporter.ask(who, arn)).notes.join();
-  assert.match(await notes('oldhost'), /assumes true declarations.*Until 1970-01-01T00:00:01.*in use/);
+  assert.match(await notes('oldhost'), /Until 1970-01-01T00:00:01.*in use/);
   assert.doesNotMatch(await notes('anybody'), /Until/);
 });

@@ -1,6 +1,7 @@
 /** A running server with a firm under EU law, and a partner's account and an identity provider under US law. */
 import assert from 'node:assert/strict';
 import { callUnchecked } from '../../src/cli/operator-client.ts';
+import type { AskCustodyResponse } from '../../src/core/shapes/lockholm.ts';
 import type { ListedAccess } from '../../src/operator/custody/list-access.ts';
 import { type S3Options, s3Caller } from '../s3/s3-raw.ts';
 import { anyCaller, credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
@@ -57,14 +58,7 @@ export async function startPartners() {
   );
   await must('iam:CreateOpenIDConnectProvider', { Url: `https://${provider}`, ClientIDList: ['lockholm'] });
   const ask = (Who: string, Subject: string) =>
-    callUnchecked<Record<'Ability' | 'Answer' | 'Because', string> & { Notes: string[] }>(
-      server.data,
-      'AskCustody',
-      {
-        Who,
-        Subject,
-      },
-    );
+    callUnchecked<AskCustodyResponse>(server.data, 'AskCustody', { Who, Subject });
   const setPolicy = (RoleName: string, ...statements: readonly object[]) =>
     must('iam:PutRolePolicy', { RoleName, PolicyName: 'own', PolicyDocument: policyOf(...statements) });
   return {
@@ -79,11 +73,10 @@ export async function startPartners() {
     partner: AccountId,
     /** A user of the partner, whom its own account allows everything. */
     eve: { credentials: credentialsIn(await must('iam:CreateAccessKey', { UserName: 'eve' }, asRoot)) },
-    /** Returns the first words of an answer: `Yes`, `Possibly`, `Not known`, `Not alone` or `No`. */
     async verdict(who: string, subject: string) {
-      const { Answer, Notes } = await ask(who, subject);
-      assert.doesNotMatch(Notes.join(), /defect/);
-      return Answer.split(/[,:]/, 1)[0];
+      const answer = await ask(who, subject);
+      assert.doesNotMatch(answer.Notes.join(), /defect/);
+      return verdictOf(answer);
     },
     whoCan: async (Action: string, Subject: string) =>
       (await callUnchecked<ListedAccess>(server.data, 'ListAccess', { Action, Subject })).Access,
@@ -111,3 +104,7 @@ export async function startPartners() {
     },
   };
 }
+
+/** Returns the first words of an answer, such as `Yes` or `Not known`, or `Possibly` for a path with a condition. */
+export const verdictOf = ({ Answer, Because }: AskCustodyResponse): string =>
+  / possibly /.test(Because) ? 'Possibly' : Answer.replace(/,.*/, '');

@@ -26,7 +26,7 @@ async function bucketWith(name: string, object: string, statement?: object, head
 test('with nothing shared, outsiders get "No", and unclear declarations get "Not known"', async () => {
   const { arn } = await firm.key();
   for (const who of ['US authority', 'authority under the law of Japan'])
-    assert.match((await firm.ask(who, arn)).Answer, /^No, not by an order of its own/);
+    assert.equal((await firm.ask(who, arn)).How, 'not by its own order');
   for (const who of ['partner', 'anybody', 'hosting company'])
     assert.equal(await firm.verdict(who, arn), 'No', who);
   for (const who of ['misspelled', 'USA authority', 'DE authority'])
@@ -37,9 +37,16 @@ test('a chain of roles counts, then the sessions that it gave, then what was rea
   const { arn, decrypts } = await firm.key();
   const first = await firm.role('first', trust(firm.partner));
   const second = await firm.role('second', trust(first), allow('kms:Decrypt', arn));
-  const { Answer, Because } = await firm.ask('US authority', arn);
+  const { Answer, Because, Proof } = await firm.ask('US authority', arn);
   assert.match(Answer, /^Yes/);
-  assert.match(Because, /role\/first with sts:AssumeRole.*role\/second with sts:AssumeRole.*kms:Decrypt/);
+  assert.match(
+    Because,
+    /^The US government can order partner to act as \S+role\/second, and read it through/,
+  );
+  assert.match(
+    JSON.stringify(Proof),
+    /role\/first with sts:AssumeRole.*role\/second with sts:AssumeRole.*kms:Decrypt/,
+  );
   const session = await firm.assume(second, await firm.assume(first, firm.eve));
   await firm.must('iam:DeleteRole', { RoleName: 'first' });
   assert.equal(await firm.verdict('partner', arn), 'Possibly');

@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
-import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import {
@@ -74,22 +73,20 @@ test('the published schemas match the code', () => {
   }
 });
 
-const ofOneScreen = { least: 24, most: 40 };
-
 test('the text report of one subject fits one screen of 80 columns', async () => {
   const { stdout, code } = await server.custody('report', 'alias/payroll');
   assert.equal(code, 0);
   const text = reportText(await server.report('alias/payroll'), 80);
   const lines = text.split('\n');
-  assert.ok(lines.length >= ofOneScreen.least && lines.length <= ofOneScreen.most, text);
+  assert.ok(lines.length <= 24, text);
   assert.ok(lines.every((line) => line.length <= 80));
   for (const shown of [stdout, text])
     for (const wanted of [
       /^alias\/payroll: customer managed key, enabled$/m,
-      /^ {2}Whoever runs this server can read it, and any copy of it\. Nobody would notice\.$/m,
-      /^ {2}WHO +CAN READ IT +WHO WOULD NOTICE$/m,
-      /^ {2}whoever runs this server +yes, has the key +nobody$/m,
-      /^ {2}an authority under EU law /m,
+      /^ {2}WHO +CAN READ IT WITHOUT YOU +HOW$/m,
+      /^ {2}The provider +Yes, for ever +can take the key, unseen$/m,
+      /^ {2}A government in the EU /m,
+      /^ {2}Strangers +No /m,
       /^Nobody declared .*^To declare it: lockholm custody declare$/ms,
     ])
       assert.match(shown, wanted);
@@ -101,9 +98,9 @@ test('on request the report shows the details behind its verdicts', async () => 
   const { stdout, code } = await server.custody('report', 'alias/payroll', '--details');
   assert.equal(code, 0);
   for (const wanted of [
-    /^ {2}operator-as-one +yes +yes +yes$/m,
+    /^ {2}operator-as-one +Yes, for ever +Yes, for now +Yes, for now$/m,
     /^ {2}could have taken a copy: .* since 20/m,
-    /^ {2}release +from the next restart on /m,
+    /^ {2}release +Yes, for ever /m,
     /^ {2}authority:EU /m,
     /two HSMs for a year/,
     /arn:aws:iam::000000000000:root: 1 data keys in clear, 0 plaintexts/,
@@ -133,6 +130,7 @@ test('the HTML page is complete, escapes every name, and loads no external resou
     'prefers-color-scheme: dark',
     'Common claims',
     'no legal advice',
+    'Lockholm on your own machine',
   ])
     assert.ok(page.includes(wanted), wanted);
 });
@@ -146,7 +144,7 @@ test('the HTML page summarises the main verdicts of several subjects', async () 
   assertBalanced(page);
   assert.match(page, /At a glance/);
   assert.match(page, /href="#subject-1"/);
-  assert.match(page, /class="verdict open" data-label="whoever runs this server">yes</);
+  assert.match(page, /class="verdict for-ever" [^>]*data-label="The provider">Yes, for ever</);
 });
 
 /** Each element that is opened is closed, in order. */
@@ -163,18 +161,19 @@ function assertBalanced(page: string): void {
 
 test('a matching failure condition has its own exit code, and unknown terms are refused', async () => {
   const codes: (readonly [number, readonly string[], RegExp])[] = [
-    [3, ['operator-as-one material alone'], /operator-as-one material alone: arn:.*: operator-as-one: alone/],
-    [0, ['staff material alone'], /^$/],
-    [3, ['staff material alone', 'staff material needs-O'], /staff material needs-O: .*: staff: O or H\./],
-    [0, ['staff material needs-K+T'], /^$/],
+    [3, ['provider for-ever'], /provider for-ever: arn:.*: Yes, for ever/],
+    [0, ['staff for-ever'], /^$/],
+    [3, ['staff for-ever', 'staff for-now'], /staff for-now: .*: Yes, for now/],
+    [0, ['strangers only-through'], /^$/],
     // From the next start.
-    [3, ['release use alone'], /release use alone/],
-    [2, ['somebody material alone'], /no actor somebody/],
-    [2, ['backup-provider material alone'], /nobody of kind backup-provider is declared/],
-    [2, ['staff matter alone'], /QUESTION must be one of material, use, plaintext/],
-    [2, ['staff material lonely'], /ANSWER must be one of/],
-    [2, ['staff material'], /three words/],
-    [2, ['staff material constructor'], /ANSWER must be one of/],
+    [3, ['release for-ever'], /release for-ever/],
+    // Nobody is declared to be under this law, but some parties may be.
+    [3, ['Japanese government for-now'], /Yes, for ever/],
+    [2, ['somebody for-now'], /nobody here is called "somebody"/],
+    [2, ['Germny government for-now'], /Germany/],
+    [2, ['staff lonely'], /then one of for-ever, for-now, not-known, only-through\./],
+    [2, ['staff no'], /then one of/],
+    [2, ['for-now'], /must be a party/],
   ];
   for (const [expected, conditions, said] of codes) {
     const flags = conditions.flatMap((condition) => ['--fail-if', condition]);
@@ -188,7 +187,7 @@ test('a cell is explained by rules and facts, each with its basis', async () => 
   const explain = (...args: readonly string[]) => server.custody('explain', 'alias/payroll', ...args);
   const { stdout, code } = await explain('--actor', 'service-account', '--question', 'material');
   assert.equal(code, 0);
-  assert.match(stdout, /^arn:.*: service-account, material: yes, has the key$/m);
+  assert.match(stdout, /^arn:.*: service-account, material: Yes, for ever: can take the key, unseen\.$/m);
   assert.match(stdout, /1\. They can read the memory of the key engine\. \[rule 4\]/);
   assert.match(stdout, /user account can act as the user .*\. \(enforced by the operating system on/);
   const json = JSON.parse((await explain('--actor', 'release', '--question', 'U', '--json')).stdout);
@@ -205,22 +204,22 @@ test('every format states and applies the assumption that the machine is off', a
   const { stdout, code } = await server.custody('report', arn, '--stopped', '--html', page);
   assert.equal(code, 0);
   assert.match(stdout, /^As if the server and the HSMs on .* were stopped/);
-  assert.match(stdout, /^ {2}a thief of the stopped machine +yes/m);
+  assert.match(stdout, /^ {2}A thief +Yes, for ever/m);
   assert.match(
     await readFile(page, 'utf8'),
-    /<h1>Who can read alias\/payroll once it is stopped\?<\/h1>.*As if the server/s,
+    /<h1>Can they read alias\/payroll without you, once the server is stopped\?<\/h1>.*As if the server/s,
   );
 
   const [now, off] = [await server.report(arn), await server.report(arn, '--stopped')];
   assert.deepEqual([now.stopped, off.stopped], [false, true]);
   assert.deepEqual(schemaProblems(reportSchema(), packReport(off)), []);
-  const plaintext = ['--fail-if', 'service-account plaintext alone'];
-  assert.equal((await server.custody('report', arn, ...plaintext)).code, 3);
-  assert.equal((await server.custody('report', arn, '--stopped', ...plaintext)).code, 0);
+  const staff = ['--fail-if', 'staff for-now'];
+  assert.equal((await server.custody('report', arn, ...staff)).code, 3);
+  assert.equal((await server.custody('report', arn, '--stopped', ...staff)).code, 0);
 
   const asked = ['explain', arn, '--actor', 'service-account', '--question', 'M', '--stopped'];
   const why = (await server.custody(...asked)).stdout;
-  assert.match(why, /, once it is stopped: service-account, M: yes, has the key$/m);
+  assert.match(why, /, once it is stopped: service-account, M: Yes, for ever: can take the key, unseen\.$/m);
   assert.match(why, /\[rule 10\]/);
   assert.doesNotMatch(why, /\[rule 8\]/, 'no memory');
   assert.equal(JSON.parse((await server.custody(...asked, '--json')).stdout).Stopped, true);
@@ -231,50 +230,56 @@ const ask = async (who: string, what = 'payroll', ...options: readonly string[])
   return { code, stderr, lines: stdout.trim().split('\n') };
 };
 
-test('a question is answered in four sentences: whether, why, who would notice, what would stop it', async () => {
-  for (const [who, called] of [
-    ['hosting company', 'the hosting company'],
-    ['a thief of the disk', 'a thief of the disk'],
-    ['Operator', 'whoever runs this server'],
-    ['release', 'release'],
-    ['an authority under EU law', 'an authority under EU law'],
-  ] as const) {
-    const { code, lines: all } = await ask(who);
-    const lines = all.filter((line) => !/^ {2}\d+\. /.test(line));
-    assert.equal(lines.length, 4, lines.join('\n'));
-    assert.match(lines[0] ?? '', new RegExp(`^(Yes, ${called} can read alias/payroll|Not alone: |No, )`));
-    assert.ok(lines.every((line) => line.endsWith('.') && line.length < 180));
-    assert.equal(code, lines[0]?.startsWith('Yes') ? 3 : 0);
-  }
-  const { code, lines } = await ask('our hosting company', arn);
-  assert.equal(code, 3);
-  assert.deepEqual(lines.slice(0, 3), [
-    'Yes, the hosting company can read alias/payroll.',
-    `It provides the machine ${hostname()}, and the key is in its memory.`,
-    'Nobody would notice.',
+test('an answer has the level, the path, who would notice, and one next step', async () => {
+  const { code, lines, stderr } = await ask('our hosting company', arn);
+  assert.deepEqual([code, stderr], [3, '']);
+  assert.deepEqual(lines, [
+    'Yes, for ever. The hosting company can copy the key from this server’s memory. You would not notice.',
+    '',
+    'Next: encrypt the data again under a key in HSMs on your own machine. The answer then becomes "Yes, for now".',
   ]);
-  assert.match(lines[3] ?? '', /^To stop it, rent a machine whose memory its provider cannot read/);
+  const full = (await ask('our hosting company', arn, '--steps', '--why')).lines.join('\n');
+  assert.match(
+    full,
+    /\d\. lockholm key-store create .*They can control the machine.*Nobody declared who rents out.*what is possible/s,
+  );
+  for (const [who, start] of [
+    [
+      'a thief',
+      'Yes, for ever. A thief of the disk can take the key from the data folder, and open it with the seal beside it.',
+    ],
+    ['staff', 'Yes, for now. The operator’s staff can use the key through this server, with an access key.'],
+    [
+      'release',
+      'Yes, for ever. Release can change the software of this server, and take the key at the next start.',
+    ],
+    ['EU government', 'Yes, for ever. A government in the EU can order '],
+    ['strangers', 'No. Strangers can neither get the key nor have it used.'],
+  ] as const) {
+    const [first] = (await ask(who)).lines;
+    assert.ok(first?.startsWith(start), first);
+  }
 });
 
-test('an unknown answer is never reported as no', async () => {
-  // Nobody is declared to be under this law, which may be a misspelled one.
-  const { code, lines } = await ask('EUU authority');
-  assert.ok(code === 4 || code === 3, lines.join('\n'));
+test('a question that cannot be answered is never answered with No', async () => {
+  const { code, stderr } = await ask('Germny government');
+  assert.equal(code, 1);
+  assert.match(stderr, /Germany/);
   const { KeyMetadata } = await server.kms.send(new CreateKeyCommand({ Origin: 'EXTERNAL' }));
   assert.equal((await ask('staff', KeyMetadata?.KeyId)).code, 1, 'there is no material yet');
 });
 
 test('the answer is available as JSON, including for a machine assumed to be off', async () => {
   const { lines } = await ask('thief of the disk', 'payroll', '--json', '--stopped');
-  const { Subject, Actor, Stopped, Ability, Answer } = JSON.parse(lines.join('\n'));
-  assert.deepEqual([Subject, Actor, Stopped, Ability], [arn, 'thief-of-disk', true, 'yes']);
+  const { Subject, Actor, Stopped, Level, Answer } = JSON.parse(lines.join('\n'));
+  assert.deepEqual([Subject, Actor, Stopped, Level], [arn, 'thief-of-disk', true, 'for-ever']);
   assert.match(Answer, /^Yes, /);
 });
 
 test('an unknown actor or subject is refused with the valid choices', async () => {
   for (const [who, what, said] of [
     ['hostng company', 'payroll', /called "hostng company"\. Did you mean "hosting company"\?/],
-    ['Zoe', 'payroll', /called "Zoe"\. Ask about .*the operator’s staff.* such as "US authority"/],
+    ['Zoe', 'payroll', /called "Zoe"\. Ask about .*the operator’s staff.* such as "US government"/],
     ['staff', 'payrol', /no key and no bucket payrol\. Did you mean alias\/payroll\?/],
     ['staff', 'salaries', /no key and no bucket salaries\. There is alias\/payroll\./],
   ] as const) {

@@ -7,7 +7,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { KMSClient } from '@aws-sdk/client-kms';
 import { registerCustody } from '../../src/cli/custody.ts';
-import { breachesOf, parseCondition } from '../../src/custody/fail-if.ts';
+import type { Question } from '../../src/custody/judge.ts';
 import { unpackReport } from '../../src/custody/report/packed.ts';
 import type { Report, SubjectReport } from '../../src/custody/report/report.ts';
 import { temporaryFolder } from '../operator/node.ts';
@@ -97,11 +97,16 @@ export async function startRunning(
   };
 }
 
-/** Fails where the report is better than what an attempt obtained: `assertCounted(found, 'staff use alone')`. */
-export function assertCounted(subject: SubjectReport | undefined, ...obtained: readonly string[]): void {
-  assert.ok(subject);
-  for (const condition of obtained)
-    assert.equal(breachesOf({ subjects: [subject] }, [parseCondition(condition)]).length, 1, condition);
+/** Fails unless the report says that these actors succeed alone, now or from the next start, as an attempt did. */
+export function assertAlone(
+  subject: SubjectReport | undefined,
+  question: Question,
+  ...actors: readonly string[]
+): void {
+  for (const id of actors) {
+    const cell = subject?.rows.find(({ actor }) => actor.id === id)?.cells[question];
+    assert.ok([cell?.answer, cell?.fromNextStart?.answer].includes('alone'), `${id}: ${question}`);
+  }
 }
 
 /** The access of each actor to one subject of a report. */

@@ -110,7 +110,7 @@ test('a former administrator of the server may have kept the secrets', async () 
       user: machine.user,
     }));
   await put(FIRST, { server: 1, elsewhere: 2 });
-  assert.equal((await reporter({ declarations }).ask('eve', FIRST)).ability, 'not known');
+  assert.equal((await reporter({ declarations }).ask('eve', FIRST)).level, 'not-known');
 });
 
 test('a restored cluster has the secrets of its deleted source, and can record their removal', async () => {
@@ -118,7 +118,7 @@ test('a restored cluster has the secrets of its deleted source, and can record t
   await put(RESTORED, {});
   assert.match(JSON.stringify(await reporter().ask(THIEF, RESTORED)), /--resource-id cluster-second22222/);
   await put(RESTORED, { elsewhere: 2 });
-  assert.equal((await reporter().ask(THIEF, RESTORED)).ability, 'with others');
+  assert.equal((await reporter().ask(THIEF, RESTORED)).level, 'only-through');
 });
 
 test('the tag keeps its history in order if the clock is set back, and refuses unknown values', () => {

@@ -7,7 +7,6 @@ import { usersOf } from '../../src/cli/audit/who.ts';
 import { registerCustody } from '../../src/cli/custody.ts';
 import { callUnchecked } from '../../src/cli/operator-client.ts';
 import { reportPage } from '../../src/custody/html/page.ts';
-import { answerRows } from '../../src/custody/report/answer-rows.ts';
 import { overviewOf } from '../../src/custody/report/overview.ts';
 import { unpackReport } from '../../src/custody/report/packed.ts';
 import { actorWords } from '../../src/custody/report/party-names.ts';
@@ -212,7 +211,7 @@ test('each operation needs its own permission', async () => {
   await call('acme', 'iam:PutUserPolicy', { UserName: 'auditor', PolicyName: 'ask', PolicyDocument });
   assert.match(
     await call('auditor', 'lockholm:AskCustody', { Who: 'operator', Subject: 'payroll' }),
-    /"Ability":"yes"/,
+    /"Level":"for-ever"/,
   );
   await assert.rejects(call('auditor', 'lockholm:ReportCustody'), /AccessDenied/);
 });
@@ -249,9 +248,12 @@ test('the overview opens with ranked findings, and has the parties, their laws a
   assert.match(stdout, /would\s+cost\s+\$8\.00/);
   const report = await server.report();
   const { columns } = overviewOf(report.subjects);
-  for (const column of ['Hosting Inc', 'rival', 'an authority under US law'])
+  for (const column of ['The provider', 'The US government', 'Strangers'])
     assert.ok(columns.includes(column), column);
-  assert.match(reportPage(report), /<ol class="path"><li class="end open"><strong>Anybody.*s3:GetObject/);
+  assert.match(
+    reportPage(report),
+    /<ol class="path"><li class="end for-now"><strong>Strangers.*s3:GetObject/,
+  );
 });
 
 test('every printed name is accepted as input', async () => {
@@ -263,9 +265,7 @@ test('every printed name is accepted as input', async () => {
   const names = new Set([
     ...overviewOf(subjects).columns,
     ...shared.rows.flatMap(({ actor }) => [actor.id, actorWords(actor)]),
-    ...answerRows(shared.rows)
-      .flatMap(({ who }) => who.split(/, | and /))
-      .filter((who) => !who.endsWith(' more')),
+    ...shared.answers.flatMap(({ actor, name }) => [actor, name]),
     ...[
       'third',
       'role/spy',
@@ -337,7 +337,7 @@ test('a tenant who also has a partner is told to close a public bucket, with its
   await s3('acme', 'DELETE', '/leaflets?publicAccessBlock');
   const reads = (who: string) => allow(who, 's3:GetObject', { Resource: 'arn:aws:s3:::leaflets/*' });
   await s3('acme', 'PUT', '/leaflets?policy', policyOf(reads('*'), reads(ids.partner)));
-  const { stdout } = await remote('ask', 'anybody', 'leaflets');
+  const { stdout } = await remote('ask', 'anybody', 'leaflets', '--steps');
   assert.match(stdout, /1\. lockholm policy remove-statement .*--profile acme arn:aws:s3:::leaflets 0\n$/);
 });
 
@@ -346,9 +346,9 @@ test('a tenant who asks about a partner’s role is shown the statement, and tol
   await call('partner', 'iam:CreateRole', { RoleName: 'reader', AssumeRolePolicyDocument });
   const role = `arn:aws:iam::${ids.partner}:role/reader`;
   const key = await createKey('acme', 'for-role', { Sid: 'Partner', ...allow(role, 'kms:Decrypt') });
-  const { code, stdout } = await remote('ask', role, 'for-role');
+  const { code, stdout } = await remote('ask', role, 'for-role', '--steps');
   assert.equal(code, 4);
-  assert.match(stdout, /^Another account can read .* through statement Partner/m);
+  assert.match(stdout, /^Not known\. .*\n\nNext: remove statement Partner from the key policy/);
   assert.match(stdout, /1\. lockholm policy remove-statement .* Partner\n$/);
   const Policy = policyOf(allow(ids.acme, 'kms:*'));
   await call('acme', 'kms:PutKeyPolicy', { KeyId: key, PolicyName: 'default', Policy });
@@ -358,7 +358,7 @@ test('a tenant who asks about a partner’s role is shown the statement, and tol
 
 test('a tenant is told which steps are the operator’s', async () => {
   assert.match(
-    (await remote('ask', 'thief of the disk', 'lent')).stdout,
+    (await remote('ask', 'thief of the disk', 'lent', '--steps')).stdout,
     /\d\. Ask the operator to move the seal/,
   );
 });

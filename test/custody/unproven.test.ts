@@ -15,8 +15,8 @@ import { backupAt, declare, type Given, HOST, machine, reporterOf, withCredentia
 const kms = await startKms();
 after(() => kms.stop());
 const newKey = async (): Promise<string> => (await kms.call('CreateKey')).KeyMetadata.Arn;
-const ability = async (who: string, key: string, given: Given = {}) =>
-  (await reporterOf(kms, given).ask(who, key)).ability;
+const level = async (who: string, key: string, given: Given = {}) =>
+  (await reporterOf(kms, given).ask(who, key)).level;
 
 const importingAs = (options: CallOptions) =>
   importing(() => ({
@@ -33,7 +33,7 @@ test('a key counts as usable by the users of another key with the same material'
     fact.fact === 'came' ? declare('sole', { party: 'tenant', material: fact.material }) : [],
   );
   assert.ok(declared);
-  assert.equal(await ability(OTHER_ACCOUNT, key, { declared }), 'no');
+  assert.equal(await level(OTHER_ACCOUNT, key, { declared }), 'no');
   await kms.call('CreateGrant', {
     KeyId: twin,
     GranteePrincipal: rootArn(OTHER_ACCOUNT),
@@ -42,7 +42,7 @@ test('a key counts as usable by the users of another key with the same material'
   const signed = { Message: plain, MacAlgorithm: 'HMAC_SHA_256' };
   const { Mac } = await kms.call('GenerateMac', { KeyId: twin, ...signed });
   assert.ok((await kms.call('VerifyMac', { KeyId: key, Mac, ...signed })).MacValid);
-  assert.equal(await ability(OTHER_ACCOUNT, key, { declared }), 'yes');
+  assert.equal(await level(OTHER_ACCOUNT, key, { declared }), 'for-now');
 });
 
 test('a sole holder may have imported the same material into another account', async () => {
@@ -59,13 +59,13 @@ test('a sole holder may have imported the same material into another account', a
     return { ...answer, diagrams: await answer.diagrams() };
   };
   const before = await askAsTenant();
-  assert.deepEqual([before.ability, await ability('anybody', arn, { declared })], ['not known', 'no']);
+  assert.deepEqual([before.level, await level('anybody', arn, { declared })], ['not-known', 'no']);
   const twin = await importAs({ account: OTHER_ACCOUNT });
   assert.deepEqual(await askAsTenant(), before);
-  assert.equal(await ability('anybody', arn, { declared }), 'not known');
+  assert.equal(await level('anybody', arn, { declared }), 'not-known');
   const heldBy = (party: string) =>
-    ability('anybody', arn, { declared: [...declared, declare('sole', { party, material: twin.material })] });
-  assert.deepEqual([await heldBy('tenant'), await heldBy('rival')], ['not known', 'no']);
+    level('anybody', arn, { declared: [...declared, declare('sole', { party, material: twin.material })] });
+  assert.deepEqual([await heldBy('tenant'), await heldBy('rival')], ['not-known', 'no']);
   const abroad = await importAs({ region: 'us-east-1' });
   assert.ok(JSON.stringify((await reporterOf(kms).about(arn)).subjects[0]?.facts).includes(abroad.material));
 });
@@ -94,8 +94,8 @@ test('keys of two accounts that imported the same key of an HSM are copies of ea
 test('a restore loses the record of later reads', async () => {
   const [earlier, backups] = [await newKey(), [backupAt(kms.clock.time, { kind: 'unknown' })]];
   kms.clock.time += 1000;
-  assert.equal(await ability(OTHER_ACCOUNT, earlier, { backups }), 'not known');
-  assert.equal(await ability(OTHER_ACCOUNT, await newKey(), { backups }), 'no');
+  assert.equal(await level(OTHER_ACCOUNT, earlier, { backups }), 'not-known');
+  assert.equal(await level(OTHER_ACCOUNT, await newKey(), { backups }), 'no');
 });
 
 test('sessions and access keys from a gap in the journal can use later keys', async () => {
@@ -107,20 +107,17 @@ test('sessions and access keys from a gap in the journal can use later keys', as
   });
   const [key, { time }] = [await newKey(), kms.clock];
   const found = [
-    await ability(OTHER_ACCOUNT, key, withGap(time - DAY_MS)),
-    await ability(OTHER_ACCOUNT, key, withGap(time - 2 * DAY_MS)),
+    await level(OTHER_ACCOUNT, key, withGap(time - DAY_MS)),
+    await level(OTHER_ACCOUNT, key, withGap(time - 2 * DAY_MS)),
   ];
   await withCredential(kms);
   kms.clock.time += 2 * DAY_MS;
-  found.push(await ability(OTHER_ACCOUNT, await newKey(), withGap(time)));
-  assert.deepEqual(found, ['not known', 'no', 'not known']);
+  found.push(await level(OTHER_ACCOUNT, await newKey(), withGap(time)));
+  assert.deepEqual(found, ['not-known', 'no', 'not-known']);
 });
 
 test('anybody may have taken credentials while a folder was served with --dev', async () => {
-  assert.equal(
-    await ability('anybody', await newKey(), { sources: { isDevFolder: () => true } }),
-    'not known',
-  );
+  assert.equal(await level('anybody', await newKey(), { sources: { isDevFolder: () => true } }), 'not-known');
 });
 
 test('a former reader of the data folder may have kept its keys', async () => {
@@ -144,14 +141,14 @@ test('a former reader of the data folder may have kept its keys', async () => {
     user: machine.user,
   });
   const declarations = async () => [since(0, [...declared, ...storage]), since(kms.clock.time, declared)];
-  assert.equal(await ability('US authority', key, { declared }), 'no');
-  assert.equal(await ability('US authority', key, { declared, sources: { declarations } }), 'not known');
+  assert.equal(await level('US authority', key, { declared }), 'no');
+  assert.equal(await level('US authority', key, { declared, sources: { declarations } }), 'not-known');
 });
 
 test('lost declarations make an answer not known, with a warning', async () => {
   const sources = { declarationsEntries: () => [{ time: 1 }] };
   const answer = await reporterOf(kms, { sources }).ask('anybody', await newKey());
-  assert.equal(answer.ability, 'not known');
+  assert.equal(answer.level, 'not-known');
   assert.match(answer.notes.join(), /missing from the database/);
 });
 

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { callUnchecked } from '../../src/cli/operator-client.ts';
 import type { Reader, WhatIf } from '../../src/core/shapes/lockholm.ts';
+import { isYes } from '../../src/custody/levels.ts';
 import type { CustodyInput, CustodyOperation, CustodyOutput } from '../../src/services/lockholm/index.ts';
 import { temporaryFolder } from '../operator/node.ts';
 import { s3Caller } from '../s3/s3-raw.ts';
@@ -64,9 +65,9 @@ after(() => closing.disposeAsync());
 
 test('supposed HSMs and a supposed disconnect get the answers of real ones', async () => {
   const connected = await answers(inStore.arn);
-  assert.equal(connected['operator-as-one'], 'yes, can have it decrypted');
+  assert.equal(connected.provider, 'Yes, for now');
   // The supposed cluster has a backup, which the real one does not have yet.
-  const backedUp = { 'thief-of-backup': 'only with you' };
+  const backedUp = { 'thief-of-backup': 'Only through you' };
   assert.deepEqual(await answers(plain, 'own-hsms'), { ...connected, ...backedUp });
   const predicted = [
     await answers(inStore.arn, 'disconnected'),
@@ -77,43 +78,47 @@ test('supposed HSMs and a supposed disconnect get the answers of real ones', asy
   await call('kms:DisconnectCustomKeyStore', { CustomKeyStoreId: inStore.store });
   await storeReaches(server, inStore.store, 'DISCONNECTED');
   const real = await answers(inStore.arn);
-  assert.equal(real['operator-as-one'], 'no');
+  assert.equal(real.provider, 'Only through you');
   assert.deepEqual(predicted, [real, { ...real, ...backedUp }]);
 
-  const { Ways } = await custody('CompareEncryption', {});
-  const way = (id: string) => answersOf(Ways.find(({ Id }) => Id === id)?.Readers ?? []);
-  assert.deepEqual(way('customer-key'), await answers(plain));
-  assert.equal(way('own-hsms')['operator-as-one'], connected['operator-as-one']);
-  // A key without a record is assumed to be shared with the tenant's HSM users.
-  const shared = { 'crypto-user': 'yes, can have it decrypted' };
-  assert.deepEqual(way('own-hsms-disconnected'), { ...real, ...backedUp, ...shared });
-  assert.equal(way('key-store')['operator-as-one'], 'yes, has the key');
+  const { Parties, Ways } = await custody('CompareEncryption', {});
+  const expected = {
+    'customer-key': await answers(plain),
+    'own-hsms': connected,
+    'own-hsms-disconnected': real,
+  };
+  for (const [id, ofRealKey] of Object.entries(expected))
+    assert.deepEqual(
+      Ways.find(({ Id }) => Id === id)?.Ratings.map(({ Answer }) => Answer),
+      Parties.map(({ Actor }) => ofRealKey[Actor]),
+      id,
+    );
   assert.deepEqual(
     Ways.map(({ MonthlyCents }) => MonthlyCents),
-    [0, 100, 100, 100, 233_700, 100, 100],
+    [0, 100, 100, 100, 233_700, 100, 100, 0],
   );
 });
 
 test('an export gives the operator the key, even with the key store disconnected', async () => {
-  assert.equal((await answers(inStore.arn, 'exported'))['operator-as-one'], 'yes, has the key');
+  assert.equal((await answers(inStore.arn, 'exported')).provider, 'Yes, for ever');
   const all = await answers(plain, 'own-hsms', 'disconnected', 'exported');
-  assert.equal(all['operator-as-one'], 'yes, has the key');
+  assert.equal(all.provider, 'Yes, for ever');
 });
 
 test('a hypothetical answer says so, also when the change does not apply', async () => {
   const { code, stdout } = await server.custody('ask', 'operator', plain, '--what-if', 'disconnected');
   assert.equal(code, 3);
-  assert.match(stdout, /^What if: Disconnecting changes nothing.*\nHypothetically: Yes, /);
+  assert.match(stdout, /^What if: Disconnecting changes nothing.*\n\nYes, /);
   const moved = await server.custody('ask', 'operator', plain, '--what-if', 'own-hsms', 'disconnected');
-  assert.match(moved.stdout, /may have kept a copy.*\nHypothetically: No, /s);
+  assert.match(moved.stdout, /may have kept a copy.*\nOnly through you\. Once you reconnect/s);
 });
 
 test('a supposed key keeps the policy of the real one', async () => {
   const owner = plain.split(':')[4];
   const allow = (AWS?: string) => ({ Effect: 'Allow', Principal: { AWS }, Action: 'kms:*', Resource: '*' });
   const Subject = await createKey({ Policy: policyOf(allow(owner), allow(RIVAL)) });
-  const { Ability } = await custody('AskCustody', { Who: RIVAL, Subject, WhatIf: ['own-hsms'] });
-  assert.equal(Ability, 'yes');
+  const { Level } = await custody('AskCustody', { Who: RIVAL, Subject, WhatIf: ['own-hsms'] });
+  assert.equal(Level, 'for-now');
   const { Findings } = await custody('ListCustodyFindings', {});
   assert.deepEqual(
     [Findings[0]?.Title, Findings[0]?.Actor, Findings[0]?.Subjects],
@@ -123,9 +128,9 @@ test('a supposed key keeps the policy of the real one', async () => {
 
 test('every listed actor can be asked about, and reaches the data in its diagram only if it can read', async () => {
   for (const Subject of [plain, inStore.arn])
-    for (const { Actor: Who, Ability } of (await custody('DescribeCustody', { Subject })).Readers) {
+    for (const { Actor: Who, Level } of (await custody('DescribeCustody', { Subject })).Readers) {
       const answer = await custody('AskCustody', { Who, Subject, WithDiagrams: true });
-      assert.equal(answer.Ability, Ability, Who);
+      assert.equal(answer.Level, Level, Who);
       const nodes = answer.Diagrams?.[0]?.Nodes ?? [];
       const known = new Set<string>();
       for (const { Id, Needs } of nodes) {
@@ -134,7 +139,7 @@ test('every listed actor can be asked about, and reaches the data in its diagram
       }
       assert.equal(
         nodes.every(({ IsReached }) => IsReached),
-        Ability === 'yes' || Ability === 'after restart',
+        isYes(Level),
         Who,
       );
     }
@@ -189,11 +194,7 @@ test('a key’s dependents are the account’s own buckets and volumes', async (
   ]);
   assert.deepEqual([IsVolumeDefault, OtherAccounts], [true, [RIVAL]]);
   for (const subject of ['s3://unrelated', volume])
-    assert.equal(
-      (await answers(subject, 'own-hsms'))['operator-as-one'],
-      'yes, can have it decrypted',
-      subject,
-    );
+    assert.equal((await answers(subject, 'own-hsms')).provider, 'Yes, for now', subject);
 
   const refusal = (action: string, input: object) => anyCaller(server)(action, input, rival).then(succeeded);
   await assert.rejects(
@@ -216,10 +217,8 @@ test('what the account cannot judge is listed as omitted', async () => {
 });
 
 test('own HSMs are not advised against an authority that can order their administrator', async (t) => {
-  const PROMISE = /^To stop it, .*HSMs on a machine of your own/;
-  const { Stops, Steps } = await custody('AskCustody', { Who: 'authority:US', Subject: plain });
-  assert.match(Stops, PROMISE);
-  assert.match(Steps.join(), /administrator and users who are under no other law than you/);
+  const PROMISE = /HSMs on your own machine/;
+  assert.match((await custody('AskCustody', { Who: 'US government', Subject: plain })).Next, PROMISE);
 
   const abroad = [
     { fact: 'party', party: 'Contractor', kind: 'hsm-administrator', owner: 'tenant' },
@@ -228,8 +227,8 @@ test('own HSMs are not advised against an authority that can order their adminis
   const other = await startRunning([...commandOnly, ...declared, ...abroad]);
   t.after(() => other.stop());
   const key = JSON.parse(succeeded(await anyCaller(other)('kms:CreateKey', {}))).KeyMetadata.Arn;
-  const stops = async (who: string): Promise<string> =>
-    JSON.parse((await other.custody('ask', who, key, '--json')).stdout).Stops;
-  assert.match(await stops('operator'), PROMISE);
-  assert.doesNotMatch(await stops('authority:US'), PROMISE);
+  const next = async (who: string): Promise<string> =>
+    JSON.parse((await other.custody('ask', who, key, '--json')).stdout).Next;
+  assert.match(await next('operator'), PROMISE);
+  assert.doesNotMatch(await next('authority:US'), PROMISE);
 });

@@ -26,7 +26,7 @@ import { SeizedFolder } from '../../tools/tour/order/seized-folder.ts';
 import { waitFor } from '../support/cloudhsm.ts';
 import { lockholm } from '../support/command-line.ts';
 import { oaep } from '../support/wrapping.ts';
-import { assertCounted, type RunningServer, startRunning } from './running.ts';
+import { assertAlone, type RunningServer, reportedCells, startRunning } from './running.ts';
 import { alone, both, needs, onlyThrough } from './verdicts.ts';
 
 let server: RunningServer;
@@ -205,12 +205,9 @@ test('real attempts by each actor obtain no more than the report states', async 
   assert.deepEqual(Buffer.from(got), Plaintext);
   assert.equal((await server.command('access-key', 'activate', used)).code, 0);
 
-  assertCounted(
-    found,
-    ...['service-account', 'operator-as-one', 'thief-of-disk'].map((actor) => `${actor} material alone`),
-    'thief-of-backup material needs-K',
-    'staff use alone',
-  );
+  assertAlone(found, 'M', 'service-account', 'operator-as-one', 'thief-of-disk');
+  assertAlone(found, 'U', 'staff');
+  assert.equal(reportedCells(found, ['thief-of-backup'])[0]?.material, 'K');
   await drop(id);
 });
 

@@ -219,8 +219,11 @@ test('the custody report counts the token for a thief of the disk, unless its PI
   };
   await run('lockholm key-store disconnect vault');
   await runOnNss('lockholm hsm unlock\nlockholm key-store disconnect vault2');
-  assert.match(await thief('vault', 'alias/payroll'), /"Ability": "yes"[\s\S]*The key is in the device safe/);
-  assert.match(await thief('vault2', 'alias/payroll2'), /"Ability": "(?:no|with others)"/);
+  assert.match(
+    await thief('vault', 'alias/payroll'),
+    /"Level": "for-ever"[\s\S]*take the key from the device safe/,
+  );
+  assert.match(await thief('vault2', 'alias/payroll2'), /"Level": "(?:no|only-through)"/);
   assert.match(
     await run('lockholm custody report alias/payroll'),
     /in the device safe,\s+and\s+in\s+no\s+backup/,

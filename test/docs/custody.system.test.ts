@@ -46,7 +46,10 @@ test('every command on the page works', async () => {
     report.subjects.map(({ kind }: { kind: string }) => kind),
     ['key', 's3-root', 'bucket'],
   );
-  assert.match(await readFile(join(folder, 'report.html'), 'utf8'), /<h1>Who can read it\?<\/h1>/);
-  assert.match(stdout, /^"yes"$/m);
-  assert.match(stdout, /thief-of-disk, material: yes, has the key/);
+  assert.match(
+    await readFile(join(folder, 'report.html'), 'utf8'),
+    /<h1>Can they read your data without you\?<\/h1>.*Tick the box/s,
+  );
+  assert.match(stdout, /^"for-ever"$/m);
+  assert.match(stdout, /thief-of-disk, material: Yes, for ever/);
 });

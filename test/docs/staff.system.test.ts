@@ -113,16 +113,16 @@ test("a tenant's custody answer counts the quorum once its older access keys are
   const acme = clientOf({ AccessKeyId, SecretAccessKey });
   const Subject = (await acme.call(kms, 'CreateKey', {})).KeyMetadata?.Arn ?? '';
   const ask = () => acme.call(model, 'AskCustody', { Who: 'staff', Subject });
-  const { Ability, Notes } = await ask();
-  assert.equal(Ability, 'yes');
+  const { Level, Notes } = await ask();
+  assert.equal(Level, 'for-now');
   assert.doesNotMatch(Notes.join(), /unjustified/);
   for (const [id] of Notes.join().matchAll(/AKIA\w+/g))
     await callUnchecked(folder, 'UpdateAccessKey', { AccessKeyId: id, Status: 'Inactive' });
-  assert.equal((await ask()).Ability, 'with others');
+  assert.equal((await ask()).Level, 'only-through');
   await acme.call(kms, 'CreateGrant', {
     KeyId: Subject,
     GranteePrincipal: 'arn:aws:iam::000000000000:root',
     Operations: ['Decrypt'],
   });
-  assert.equal((await ask()).Ability, 'yes');
+  assert.equal((await ask()).Level, 'for-now');
 });

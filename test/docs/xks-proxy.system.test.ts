@@ -104,10 +104,10 @@ test('a second server runs the printed aws commands, each group in a new shell',
   const [, last] = /still accepts (\w+)\./.exec(revoked) ?? [];
   assert.match(await atHome(`xks revoke aws ${last}`), /its last credential/);
   assert.equal((await s3('GET', '/data/a')).status, 400);
-  const { stdout } = await run('custody', 'ask', 'xks-provider', homeKey);
+  const { stdout } = await run('custody', 'ask', 'xks-provider', homeKey, '--steps');
   assert.match(
     stdout,
-    /^Not known.*^The provider that calls your XKS proxy may have kept.*delete it there/ms,
+    /^Not known\. The provider that calls your XKS proxy may have kept.*delete it there/ms,
   );
 
   const withPort = await run(

@@ -18,26 +18,26 @@ const site = await startVolumeSite(['--admin-listen=127.0.0.1:0']);
 after(() => site[Symbol.asyncDispose]());
 const { ebs, ec2 } = site;
 const ask = (Who: string, Subject: string) =>
-  site.operator<Record<'Ability' | 'Answer' | 'Because', string> & Record<'Steps' | 'Notes', string[]>>(
+  site.operator<Record<'Level' | 'Answer' | 'Because', string> & Record<'Steps' | 'Notes', string[]>>(
     'AskCustody',
     { Who, Subject },
   );
-const ability = async (who: string, subject: string) => (await ask(who, subject)).Ability;
+const level = async (who: string, subject: string) => (await ask(who, subject)).Level;
 const THIEF = 'thief-of-backup';
 
 test('a thief of the backup reads an unencrypted volume, but needs the seal for an encrypted one', async () => {
   const Subject = await site.newVolume();
-  const { Ability, Because } = await ask(THIEF, Subject);
-  assert.equal(Ability, 'yes');
-  assert.match(Because, /without encryption/);
+  const { Level, Because } = await ask(THIEF, Subject);
+  assert.equal(Level, 'for-ever');
+  assert.match(Because, /can read it unencrypted in a backup/);
   assert.match(
     JSON.stringify(await site.operator('ExplainCustody', { Subject, Actor: THIEF })),
     /unencrypted/,
   );
   const encrypted = await site.newVolume({ Encrypted: true });
   assert.deepEqual(
-    [await ability(THIEF, encrypted), await ability('operator', encrypted), await ability(OTHER, encrypted)],
-    ['with others', 'yes', 'no'],
+    [await level(THIEF, encrypted), await level('operator', encrypted), await level(OTHER, encrypted)],
+    ['only-through', 'for-ever', 'no'],
   );
 });
 
@@ -50,11 +50,11 @@ test('an encrypted copy counts as unencrypted until its source has left the serv
       'snapshotId',
     ),
   );
-  assert.equal(await ability(THIEF, copy), 'yes');
+  assert.equal(await level(THIEF, copy), 'for-ever');
   await ec2('DeleteSnapshot', { SnapshotId });
-  assert.equal(await ability(THIEF, copy), 'yes');
+  assert.equal(await level(THIEF, copy), 'for-ever');
   await site.operator('PruneBackup');
-  assert.equal(await ability(THIEF, copy), 'with others');
+  assert.equal(await level(THIEF, copy), 'only-through');
 });
 
 test('sharing a snapshot exposes its volume, and a read counts after the snapshot is deleted', async () => {
@@ -64,13 +64,13 @@ test('sharing a snapshot exposes its volume, and a read counts after the snapsho
   const { Answer, Steps } = await ask(OTHER, SnapshotId);
   assert.match(Answer, /^Yes/);
   assert.match(Steps.join(), new RegExp(`modify-snapshot-attribute .*remove --user-ids ${OTHER}`));
-  assert.match((await ask(OTHER, volume)).Answer, /^Possibly/);
+  assert.match((await ask(OTHER, volume)).Because, /can possibly/);
   await site.share(SnapshotId, 'remove');
-  assert.equal(await ability(OTHER, volume), 'no');
+  assert.equal(await level(OTHER, volume), 'no');
   await site.share(SnapshotId);
   await ebsClient(site.s3, site.other).read(SnapshotId);
   await ec2('DeleteSnapshot', { SnapshotId });
-  assert.equal(await ability(OTHER, volume), 'not known');
+  assert.equal(await level(OTHER, volume), 'not-known');
 });
 
 /** Returns a key that the other account can use, too. */
@@ -89,15 +89,15 @@ test('a snapshot can be read in a copy under another key, also after that is del
   const KmsKeyArn = await site.newKey();
   const source = await ebs.upload({ 0: 'data' }, { Encrypted: true, KmsKeyArn });
   const sibling = await copyUnder(await site.newKey(), source);
-  const abilities = () => Array.fromAsync([source, sibling, KmsKeyArn], (each) => ability(OTHER, each));
-  const seen = [await abilities()];
+  const levels = () => Array.fromAsync([source, sibling, KmsKeyArn], (each) => level(OTHER, each));
+  const seen = [await levels()];
   const SnapshotId = await copyUnder(await sharedKey(), source);
   await site.share(SnapshotId);
-  seen.push(await abilities());
+  seen.push(await levels());
   assert.deepEqual(await ebsClient(site.s3, site.other).read(SnapshotId), await ebs.read(source));
   await ec2('DeleteSnapshot', { SnapshotId });
-  seen.push(await abilities());
-  assert.deepEqual(seen, [Array(3).fill('no'), Array(3).fill('not known'), Array(3).fill('not known')]);
+  seen.push(await levels());
+  assert.deepEqual(seen, [Array(3).fill('no'), Array(3).fill('not-known'), Array(3).fill('not-known')]);
 });
 
 test('a deleted copy of a snapshot counts while a backup has it', async () => {
@@ -105,9 +105,9 @@ test('a deleted copy of a snapshot counts while a backup has it', async () => {
   const SnapshotId = await copyUnder(await sharedKey(), source);
   await site.operator('PruneBackup');
   await ec2('DeleteSnapshot', { SnapshotId });
-  assert.equal(await ability(OTHER, source), 'not known');
+  assert.equal(await level(OTHER, source), 'not-known');
   await site.operator('PruneBackup');
-  assert.equal(await ability(OTHER, source), 'no');
+  assert.equal(await level(OTHER, source), 'no');
 });
 
 test('the advice to prune the backup ends what an earlier key of another account gives', async () => {
@@ -122,19 +122,19 @@ test('the advice to prune the backup ends what an earlier key of another account
     const headers = { [sse]: 'aws:kms', [`${sse}-aws-kms-key-id`]: key };
     succeeded(await site.s3('PUT', '/moved/a', { body: 'text', headers }));
   }
-  const abilities = [];
+  const levels = [];
   for (const step of (await ask(OTHER, 's3://moved')).Steps.filter((each) => each.startsWith('lockholm '))) {
     const { code, stderr } = await lockholm([...step.split(' ').slice(1), '--data', site.server().data]);
     assert.equal(code, 0, stderr);
-    abilities.push(`${step}: ${await ability(OTHER, 's3://moved')}`);
+    levels.push(`${step}: ${await level(OTHER, 's3://moved')}`);
   }
-  assert.deepEqual(abilities, ['lockholm storage erase: yes', 'lockholm backup prune --now: no']);
+  assert.deepEqual(levels, ['lockholm storage erase: for-now', 'lockholm backup prune --now: no']);
 });
 
 test('a tenant asks only about its own volumes, and gets no "No" about content from another account', async () => {
   const SnapshotId = await ebs.upload({});
   const asked = async (Subject: string, as = {}) =>
-    JSON.parse(succeeded(await site.call('lockholm:AskCustody', { Who: 'anybody', Subject }, as))).Ability;
+    JSON.parse(succeeded(await site.call('lockholm:AskCustody', { Who: 'anybody', Subject }, as))).Level;
   assert.equal(await asked(SnapshotId), 'no');
   await site.share(SnapshotId);
   await assert.rejects(asked(SnapshotId, site.other), /no volume or snapshot/);
@@ -142,9 +142,9 @@ test('a tenant asks only about its own volumes, and gets no "No" about content f
     await ec2('CreateVolume', { AvailabilityZone: 'us-east-1a', SnapshotId }, site.other),
     'volumeId',
   );
-  assert.equal(await asked(theirs, site.other), 'not known');
+  assert.equal(await asked(theirs, site.other), 'not-known');
   await site.share(SnapshotId, 'remove');
-  assert.equal(await ability(OTHER, SnapshotId), 'yes');
+  assert.equal(await level(OTHER, SnapshotId), 'for-now');
 });
 
 test('the holder of a connection key reads on without permissions and under a disabled key, and the report says so', async () => {
@@ -156,9 +156,9 @@ test('the holder of a connection key reads on without permissions and under a di
   await site.kms('DisableKey', { KeyId });
   await disk.read(0, 4096);
   const holder = 'arn:aws:iam::000000000000:user/holder';
-  assert.equal(await ability(holder, KeyId), 'not known');
-  const { Answer, Notes } = await ask(holder, VolumeId);
-  assert.match(Answer, /^Possibly/);
+  assert.equal(await level(holder, KeyId), 'not-known');
+  const { Because, Notes } = await ask(holder, VolumeId);
+  assert.match(Because, /can possibly/);
   assert.match(Notes.join(), /does not stop an attached volume.*user\/holder.*shares its data key/);
   assert.match((await ask('operator', KeyId)).Notes.join(), new RegExp(VolumeId));
   assert.match(
@@ -170,7 +170,7 @@ test('the holder of a connection key reads on without permissions and under a di
     assert.match(stdout + stderr, finding);
   await ec2('DetachVolume', { VolumeId });
   await site.settled(VolumeId);
-  assert.equal(await ability(holder, VolumeId), 'not known');
+  assert.equal(await level(holder, VolumeId), 'not-known');
 });
 
 test('the metrics count attachments and their traffic, and report a volume that a disabled key keeps closed', async () => {

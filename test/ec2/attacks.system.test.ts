@@ -90,8 +90,8 @@ test('the owner of a snapshot is not listed as an outsider because another accou
   await site.share(SnapshotId);
   await ec2('CreateVolume', { ...ZONE, SnapshotId }, other);
   const { stdout } = await lockholm(['custody', 'report', SnapshotId, '--data', site.server().data]);
-  assert.match(stdout, new RegExp(`account ${OTHER} \\(outsider`));
-  assert.doesNotMatch(stdout, new RegExp(`account ${owner} \\(outsider`));
+  assert.match(stdout, new RegExp(`Account ${OTHER} \\(outsider`));
+  assert.doesNotMatch(stdout, new RegExp(`Account ${owner} \\(outsider`));
 });
 
 test('a snapshot under aws/ebs cannot be shared, and none can be made public', async () => {
@@ -135,11 +135,11 @@ test('the custody report counts a user who may only create grants for EC2, becau
     { Action: undefined, NotAction: ['ec2:AttachVolume', 'kms:CreateGrant'] },
     { Action: 'kms:CreateGrant', Condition },
   );
-  const ability = async () => {
+  const level = async () => {
     const question = { Who: 'arn:aws:iam::000000000000:user/grantor', Subject: VolumeId };
-    return (await site.operator<{ Ability: string }>('AskCustody', question)).Ability;
+    return (await site.operator<{ Level: string }>('AskCustody', question)).Level;
   };
-  assert.notEqual(await ability(), 'no');
+  assert.notEqual(await level(), 'no');
   using disk = await site.attach(VolumeId, user);
   assert.equal(String(await disk.read(0, 4)), 'mine');
 });

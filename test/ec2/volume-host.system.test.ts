@@ -149,15 +149,18 @@ test('writers of one block on two nodes leave the content whose checksum complet
 });
 
 test('the custody report counts the machine of the host, for volumes and their keys only', async () => {
-  const ability = async (Subject: string) =>
-    (await follower.operator<{ Ability: string }>('AskCustody', { Who: 'landlord', Subject })).Ability;
+  const level = async (Subject: string) =>
+    (await follower.operator<{ Level: string }>('AskCustody', { Who: 'landlord', Subject })).Level;
   const newKey = async (): Promise<string> => JSON.parse(await a.call('kms:CreateKey', {})).KeyMetadata.Arn;
   const [unused, KmsKeyId] = [await newKey(), await newKey()];
   const detached = await a.newVolume({ Encrypted: true, KmsKeyId });
-  assert.deepEqual(
-    await Array.fromAsync([volume, await a.newVolume(), detached, KmsKeyId, unused], ability),
-    ['yes', 'yes', 'yes', 'yes', 'no'],
-  );
+  assert.deepEqual(await Array.fromAsync([volume, await a.newVolume(), detached, KmsKeyId, unused], level), [
+    'for-ever',
+    'for-ever',
+    'for-ever',
+    'for-ever',
+    'no',
+  ]);
 });
 
 test('a node on a copy of the database stays away from the host, whose attachments it would end', async (t) => {

@@ -122,13 +122,13 @@ test('the custody report then knows what the authority has, also after a change 
     ['US authority', 's3://mail'],
   ] as const) {
     const answer = await ask(who, subject);
-    assert.equal(answer.Ability, 'yes');
-    assert.match(answer.Because, /has received content of it under order/);
-    assert.match(answer.Stops, /cannot be undone/);
+    assert.equal(answer.Level, 'for-now');
+    assert.match(answer.Because, /content that was disclosed under order/);
+    assert.match(answer.Next, /cannot be undone/);
     assert.match(answer.Notes.join(), /Legal orders that were approved: \w+ by Example Court/);
   }
   for (const subject of ['s3://mail/copy', KeyId])
-    assert.equal((await ask(COURT, subject)).Ability, 'not known');
+    assert.equal((await ask(COURT, subject)).Level, 'not-known');
 });
 
 test('the source of a disclosed copy is in doubt, even after the copy is deleted', async () => {
@@ -136,5 +136,5 @@ test('the source of a disclosed copy is in doubt, even after the copy is deleted
   await s3('PUT', '/copies/a', { headers: { 'x-amz-copy-source': '/source/a' } });
   await stage.produce(await stage.open(['s3://copies']));
   await s3('DELETE', '/copies/a');
-  assert.equal((await ask(COURT, 's3://source')).Ability, 'not known');
+  assert.equal((await ask(COURT, 's3://source')).Level, 'not-known');
 });

@@ -120,12 +120,11 @@ test('two of three custodians unseal a server, which is alive and not ready unti
     assert.match(await site.shell(`${mistake} 2>&1 || true`), advice);
   const old = await shareOf('cho', await sealWhen(data, () => true));
   await site.shell(blocks('Rotate', 'sh'));
-  const isOpenOnDisk = async () =>
-    /a thief of the disk +yes, has the key/.test(await site.shell('lockholm custody report'));
+  const isOpenOnDisk = async () => /A thief +Yes, for ever/.test(await site.shell('lockholm custody report'));
   assert.ok(await isOpenOnDisk(), 'the earlier seal has a removed file slot');
   assert.match(await site.shell('lockholm status'), /an earlier seal with the slot file still opens/);
   assert.match(
-    await site.shell(`lockholm custody ask "thief of the disk" ${site.keyId} || true`),
+    await site.shell(`lockholm custody ask "thief of the disk" ${site.keyId} --steps || true`),
     /leave no earlier seal on the machine.*Move the earlier seals/s,
   );
   const moved = join(folder, 'moved-seal');

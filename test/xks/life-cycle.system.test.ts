@@ -74,7 +74,7 @@ test('a user who has created a credential is never again proven unable to read',
   const as = { credentials: credentialsIn(succeeded(await api('iam:CreateAccessKey', user))) };
   const ask = async () =>
     (await run('custody', 'ask', `arn:aws:iam::${FIRST_ACCOUNT}:user/former`, KeyArn)).stdout;
-  assert.match(await ask(), /^No\b|^Not alone/);
+  assert.match(await ask(), /^No\b|^Only through/);
   const PolicyDocument = policyOf({ Effect: 'Allow', Action: '*', Resource: '*' });
   succeeded(await api('iam:PutUserPolicy', { ...user, PolicyDocument }));
   succeeded(await api('xks:CreateProxyCredential', { Name: 'aws' }, as));

@@ -61,9 +61,9 @@ async function command(...args: readonly string[]): Promise<string> {
   return stdout;
 }
 
-async function ability(Who: string, Subject = KeyId): Promise<string> {
+async function level(Who: string, Subject = KeyId): Promise<string> {
   const { Readers } = await json('lockholm:DescribeCustody', { Subject });
-  return Readers.find(({ Actor }: { Actor: string }) => Actor === Who)?.Ability ?? 'absent';
+  return Readers.find(({ Actor }: { Actor: string }) => Actor === Who)?.Level ?? 'absent';
 }
 
 before(async () => {
@@ -101,22 +101,22 @@ test('one command creates proxy, key and credential, and prints no secret', asyn
 });
 
 test('the custody report counts the provider while it can call, and what it has received for ever', async () => {
-  assert.equal(await ability('xks-provider'), 'yes');
+  assert.equal(await level('xks-provider'), 'for-now');
   const claim = { ArnNotEquals: { 'xks:PrincipalArn': 'arn:aws:iam::123456789012:user/Alice' } };
   const deny = { Effect: 'Deny', Principal: '*', Action: 'kms:Decrypt', Resource: '*' };
   await setPolicy(...allowed, { ...deny, Condition: claim });
-  const asked = await lockholm(['custody', 'ask', 'xks provider', KeyId, '--data', server.data]);
+  const asked = await lockholm(['custody', 'ask', 'xks provider', KeyId, '--steps', '--data', server.data]);
   assert.match(asked.stdout, /^Yes.*policy remove-statement .* 'XKS proxy aws'/s);
   await setPolicy(...allowed, deny);
-  assert.equal(await ability('xks-provider'), 'absent');
+  assert.equal(await level('xks-provider'), 'absent');
   await setPolicy(...allowed);
   assert.match(await command('policy', 'who-can', 'kms:Decrypt', KeyId), /:proxy\/aws/);
   await json('kms:DisableKey', { KeyId });
-  assert.equal(await ability('xks-provider'), 'absent');
+  assert.equal(await level('xks-provider'), 'absent');
   await json('kms:EnableKey', { KeyId });
   await encrypt();
   await json('kms:DisableKey', { KeyId });
-  assert.equal(await ability('xks-provider'), 'not known');
+  assert.equal(await level('xks-provider'), 'not-known');
   const { Report } = await callOperator(server.data, 'ReportCustody', { Subject: KeyId });
   assert.match(Report, /never has the key.*may have kept the data keys/s);
   await json('kms:EnableKey', { KeyId });

@@ -1,10 +1,10 @@
 /** The output of the tour. */
 
-import { paragraph as wrapParagraph, textTable } from '../../src/cli/text-layout.ts';
+import { textTable, paragraph as wrapParagraph } from '../../src/cli/text-layout.ts';
 
 const started = performance.now();
 /** The last table needs this width to keep each row on one line. */
-const WIDTH = Math.min(process.stdout.columns ?? 112, 112);
+const WIDTH = Math.min(process.stdout.columns ?? 116, 116);
 
 export const seconds = (): string => ((performance.now() - started) / 1000).toFixed(1);
 

@@ -25,7 +25,9 @@ export interface TourOptions {
 }
 
 export async function tour({ folder, pages, hasConsole }: TourOptions) {
-  line('Can they read it without you? You are in Germany, and store one file in eight ways at a US provider.');
+  line(
+    'Can they read it without you? You are in Germany, and store one file in eight ways at a US provider.',
+  );
   const file = newFile();
   const server = await startProvider(folder, hasConsole);
   step(`the provider's server runs at ${server.endpoint}`);
@@ -34,7 +36,9 @@ export async function tour({ folder, pages, hasConsole }: TourOptions) {
   const holder = await storeInOwnHsms({ server: withOwnHsms, file, folder });
   const own = await startOwnServer(folder, server);
   const inBucket = await storeOnOwnServer({ server: own, file, folder });
-  const ways: CompareEncryptionResponse = JSON.parse(await lockholm('custody', 'compare', '--json', '--data', server.data));
+  const ways: CompareEncryptionResponse = JSON.parse(
+    await lockholm('custody', 'compare', '--json', '--data', server.data),
+  );
 
   const orders = new Orders(folder, file, ways);
   await orders.serve(server, tenant, tenant.arrangements);
@@ -46,14 +50,19 @@ export async function tour({ folder, pages, hasConsole }: TourOptions) {
 
   title('A US court orders the provider to hand over the file. First it follows its own procedure:');
   await followWarrant({ server, tenant, file, folder });
-  title('The procedure binds only staff. With the disk, the seal and the running server, the provider obtains:');
+  title(
+    'The procedure binds only staff. With the disk, the seal and the running server, the provider obtains:',
+  );
   showObtained(orders.results);
   title('Can they read it without you? This is what `lockholm custody compare` answers:');
   showComparison(ways);
   const page = join(pages, 'custody.html');
   await writePage(server.data, page);
   line(`The full report, for a browser: ${page}`);
-  return { server, problems: [...orders.problems, ...orders.results.flatMap(({ contradictions }) => contradictions)] };
+  return {
+    server,
+    problems: [...orders.problems, ...orders.results.flatMap(({ contradictions }) => contradictions)],
+  };
 }
 
 /** Carries out orders, and compares what each obtains with the custody report of that moment. */
@@ -80,7 +89,10 @@ class Orders {
     const report = await reportOf(server.data);
     const hsm = { cluster: await tenant.cluster(), earlierPassword: this.#passwords.get(tenant) };
     for (const arrangement of arrangements) {
-      const attempts = await order.against(arrangement, arrangement.subject === tenant.inStore.subject ? hsm : undefined);
+      const attempts = await order.against(
+        arrangement,
+        arrangement.subject === tenant.inStore.subject ? hsm : undefined,
+      );
       this.results.push(resultOf(arrangement, attempts, report));
       this.problems.push(...levelContradictions(arrangement, report, this.#ways));
     }

@@ -26,10 +26,7 @@ export const subjectText = (
 ): readonly string[] => [
   ...wrapText(`${printable(names)}: ${aboutWords(subject).join(', ')}`, width),
   '',
-  ...answersText(
-    shownAnswers(subject),
-    width,
-  ),
+  ...answersText(shownAnswers(subject), width),
   '',
   ...[...askHint(subject), ...subject.notes].flatMap((line) => noteText(line, width, target)),
   '',

@@ -1,6 +1,7 @@
 /** Carries out an order served on the provider, using the data folder, the seal, the running server and its HSMs. */
-import { GetObjectCommand } from '@aws-sdk/client-s3';
+
 import type { Cluster } from '@aws-sdk/client-cloudhsm-v2';
+import { GetObjectCommand } from '@aws-sdk/client-s3';
 import { type Arrangement, BUCKET } from '../arrangement.ts';
 import type { Server } from '../server.ts';
 import { type Clients, clientsOf } from '../tenant/clients.ts';

@@ -33,7 +33,9 @@ export function searchFolder(
   ];
   return filesIn(folder).flatMap((path) => {
     const [content, file] = [readFileSync(path), relative(folder, path)];
-    return needles.flatMap(({ name, bytes, home }) => (file !== home && content.includes(bytes) ? `${name}, in ${file}` : []));
+    return needles.flatMap(({ name, bytes, home }) =>
+      file !== home && content.includes(bytes) ? `${name}, in ${file}` : [],
+    );
   });
 }
 

@@ -46,9 +46,7 @@ async function openOrder({ server, folder }: Parts, recipient: string): Promise<
   const terms = { account: FIRST_ACCOUNT, authority: 'Example Court', law: 'US', basis: 'a search warrant' };
   const options = Object.entries({ ...terms, document, recipient, data: server.data });
   const flags = options.flatMap(([name, value]) => [`--${name}`, value]);
-  const { OrderId } = JSON.parse(
-    await lockholm('orders', 'open', `s3://${BUCKET}`, '--json', ...flags),
-  );
+  const { OrderId } = JSON.parse(await lockholm('orders', 'open', `s3://${BUCKET}`, '--json', ...flags));
   return OrderId;
 }
 

@@ -27,7 +27,8 @@ async function store({ clients, file }: Parts, object: string, encryption: Encry
   await clients.s3.send(new PutObjectCommand(input));
 }
 
-export const createBucket = ({ clients }: Parts) => clients.s3.send(new CreateBucketCommand({ Bucket: BUCKET }));
+export const createBucket = ({ clients }: Parts) =>
+  clients.s3.send(new CreateBucketCommand({ Bucket: BUCKET }));
 
 export async function underDefaultKey(parts: Parts, way: WayId): Promise<Arrangement> {
   await store(parts, way, { ServerSideEncryption: 'AES256' });
@@ -35,7 +36,9 @@ export async function underDefaultKey(parts: Parts, way: WayId): Promise<Arrange
 }
 
 export async function customerManaged(parts: Parts): Promise<Arrangement> {
-  const { KeyMetadata } = await parts.clients.kms.send(new CreateKeyCommand({ Description: 'customer managed' }));
+  const { KeyMetadata } = await parts.clients.kms.send(
+    new CreateKeyCommand({ Description: 'customer managed' }),
+  );
   return stored(parts, KeyMetadata?.Arn ?? '', 'customer-key');
 }
 

@@ -5,7 +5,14 @@ import type { Arrangement } from '../arrangement.ts';
 import { step } from '../screen.ts';
 import type { Server } from '../server.ts';
 import type { TourFile } from '../tour-file.ts';
-import { createBucket, customerManaged, exported, imported, inKeyStore, underDefaultKey } from './arrangements.ts';
+import {
+  createBucket,
+  customerManaged,
+  exported,
+  imported,
+  inKeyStore,
+  underDefaultKey,
+} from './arrangements.ts';
 import { type Clients, clientsOf } from './clients.ts';
 import { CustomerCa } from './customer-ca.ts';
 import { TenantCluster } from './hsm-cluster.ts';
@@ -73,7 +80,10 @@ async function storeInHsms(clients: Clients, file: TourFile, way: WayId): Promis
   return {
     arrangements: [inStore],
     inStore,
-    secrets: [...cluster.secrets, { name: 'the first password of kmsuser', bytes: Buffer.from(store.password) }],
+    secrets: [
+      ...cluster.secrets,
+      { name: 'the first password of kmsuser', bytes: Buffer.from(store.password) },
+    ],
     cluster: () => cluster.describe(),
     disconnectStore: () => disconnect(clients.kms, store.id),
   };

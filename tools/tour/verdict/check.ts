@@ -1,6 +1,7 @@
 /** Checks that the outcome of an order agrees with the custody report. */
-import type { Report, SubjectReport } from '../../../src/custody/report/report.ts';
+
 import type { CompareEncryptionResponse } from '../../../src/core/shapes/lockholm.ts';
+import type { Report, SubjectReport } from '../../../src/custody/report/report.ts';
 import type { Arrangement } from '../arrangement.ts';
 import type { Attempt, Gain } from '../order/attempt.ts';
 import { expectedOf } from './expected.ts';
@@ -55,6 +56,8 @@ export function levelContradictions(
     const real = answers.find(({ actor }) => actor === Actor)?.level;
     // The comparison supposes that you have the only other copy of an imported key, which nobody has declared here.
     const isUndeclared = way === 'imported-key' && real === 'not-known' && supposed === 'only-through';
-    return real === supposed || isUndeclared ? [] : `${way}: ${Actor} gets ${real} for the real key, and ${supposed} in the comparison`;
+    return real === supposed || isUndeclared
+      ? []
+      : `${way}: ${Actor} gets ${real} for the real key, and ${supposed} in the comparison`;
   });
 }

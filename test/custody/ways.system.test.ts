@@ -1,0 +1,170 @@
+/** The comparison of the ways to encrypt, cell by cell, for the four set-ups of docs/reference/custody.md. */
+import assert from 'node:assert/strict';
+import { copyFile, mkdtemp, rm, stat, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { callOperator } from '../../src/cli/operator-client.ts';
+import { type CompareEncryptionResponse, type SetUp, wayIdValues } from '../../src/core/shapes/lockholm.ts';
+import { MAX_WORDS } from '../../src/custody/ask/ask.ts';
+import { answerParagraphs } from '../../src/custody/levels.ts';
+import { temporaryFolder } from '../operator/node.ts';
+import { anyCaller, succeeded } from '../support/any-service.ts';
+import { lockholm } from '../support/command-line.ts';
+import { startServer, type TestServer } from '../support/server.ts';
+
+const words: Readonly<Record<string, string>> = {
+  ever: 'Yes, for ever',
+  now: 'Yes, for now',
+  you: 'Only through you',
+  No: 'No',
+};
+
+/** Expands the answers for ways 1 to 4, 5, 6, 7 and 8. */
+function row(text: string): readonly string[] {
+  const [first = '', ...rest] = text.split(' ').map((word) => words[word] ?? assert.fail(word));
+  return [first, first, first, first, ...rest];
+}
+
+const PROVIDER = row('ever ever now you No');
+const HOME = row('you you you you you');
+const NEVER = row('No No No No No');
+const always = { 'An intruder': row('ever ever now you ever'), 'A thief': row('ever now now you ever') };
+const SELF_HOSTED = ['--self-hosted', '000000000000', '--law', 'owner=Germany'];
+const noLaws = { OperatorLaws: [], HostLaws: [], YourLaws: [] };
+
+interface Case {
+  readonly name: string;
+  readonly declare: readonly string[];
+  /** The same as a "what if". */
+  readonly setUp: SetUp;
+  readonly columns: Readonly<Record<string, readonly string[]>>;
+  /** Parties that have no column. */
+  readonly others?: Readonly<Record<string, readonly string[]>>;
+}
+
+const cases: readonly Case[] = [
+  {
+    name: 'nothing is declared',
+    declare: [],
+    setUp: { RunBy: 'provider', Machine: 'undeclared', ...noLaws },
+    columns: { 'The provider': PROVIDER, 'A government': row('ever ever now you you') },
+  },
+  {
+    name: 'a US provider has a German tenant',
+    declare: ['--provider', 'nobody', '--law', 'operator=US', '--law', 'owner=DE'],
+    setUp: { RunBy: 'provider', Machine: 'own', ...noLaws, OperatorLaws: ['US'], YourLaws: ['DE'] },
+    columns: { 'The provider': PROVIDER, 'The US government': PROVIDER, 'The German government': HOME },
+  },
+  {
+    name: 'you run the server at a US company',
+    declare: [...SELF_HOSTED, '--provider', 'Acme Hosting', '--law', 'Acme Hosting=USA'],
+    setUp: {
+      RunBy: 'you',
+      Machine: 'rented',
+      Host: 'Acme Hosting',
+      ...noLaws,
+      HostLaws: ['US'],
+      YourLaws: ['DE'],
+    },
+    columns: { 'Acme Hosting': PROVIDER, 'The US government': PROVIDER, 'The German government': HOME },
+  },
+  {
+    name: 'you run the server on your own hardware in Germany',
+    declare: [...SELF_HOSTED, '--provider', 'nobody'],
+    setUp: { RunBy: 'you', Machine: 'own', ...noLaws, YourLaws: ['DE'] },
+    columns: { 'The German government': HOME, 'Any other government': NEVER },
+    others: { 'US government': NEVER },
+  },
+];
+
+async function start(t: TestContext, declare: readonly string[]) {
+  const folder = await temporaryFolder();
+  const [config, data] = [join(folder.path, 'lockholm.yaml'), join(folder.path, 'data')];
+  await writeFile(config, '{}');
+  if (declare.length > 0) {
+    const { code, stderr } = await lockholm(['custody', 'declare', ...declare, '--config', config]);
+    assert.equal(code, 0, stderr);
+  }
+  const server = await startServer({ data, args: ['--config', config] });
+  t.after(async () => {
+    await server.stop();
+    await folder.remove();
+  });
+  return server;
+}
+
+/** Returns the columns of the comparison, as a tenant gets them. */
+async function columnsOf(server: TestServer, SetUp?: SetUp) {
+  const { Parties, Ways } = JSON.parse(
+    succeeded(await anyCaller(server)('lockholm:CompareEncryption', { SetUp })),
+  ) as CompareEncryptionResponse;
+  return Object.fromEntries(
+    Parties.map(({ Name }, i) => [Name, Ways.map(({ Ratings }) => Ratings[i]?.Answer)]),
+  );
+}
+
+for (const { name, declare, columns, others } of cases)
+  test(`every cell has the expected answer if ${name}`, async (t) => {
+    const server = await start(t, declare);
+    assert.deepEqual(await columnsOf(server), { ...columns, ...always });
+    for (const [Who, expected] of Object.entries({ ...columns, ...always, ...others, strangers: NEVER }))
+      for (const [index, id] of wayIdValues.entries()) {
+        const { Answer, Because, Noticed, Next, After, Way } = await callOperator(server.data, 'AskCustody', {
+          Who,
+          Subject: `way:${id}`,
+        });
+        const text = answerParagraphs([Answer, Because, Noticed], Next, After?.Answer).join(' ');
+        if (process.env.SHOW) console.log(id, text);
+        assert.equal(Answer, expected[index], `${Who}, ${id}: ${text}`);
+        // The tour checks the cells against real keys, and so the promise of a move to another way.
+        if (Way) assert.equal(After?.Answer, expected[wayIdValues.indexOf(Way)], text);
+        assert.ok(text.split(' ').length <= MAX_WORDS && !Next.includes('listed steps'), text);
+      }
+    // Each server can suppose all four set-ups.
+    for (const other of cases)
+      assert.deepEqual(await columnsOf(server, other.setUp), { ...other.columns, ...always }, other.name);
+  });
+
+const OTHER_DISK = '/dev/shm';
+const hasOtherDisk = await stat(OTHER_DISK).then(
+  async ({ dev }) => dev !== (await stat(tmpdir())).dev,
+  () => false,
+);
+
+test('the next steps against a thief give the promised levels', {
+  skip: !hasOtherDisk && `needs ${OTHER_DISK}`,
+}, async () => {
+  await using closing = new AsyncDisposableStack();
+  const folder = await temporaryFolder();
+  closing.defer(() => folder.remove());
+  const disk = await mkdtemp(join(OTHER_DISK, 'lockholm-'));
+  closing.defer(() => rm(disk, { recursive: true }));
+  const data = join(folder.path, 'data');
+  let server = await startServer({ data });
+  closing.defer(async () => void (await server.stop()));
+  const Subject = JSON.parse(succeeded(await anyCaller(server)('kms:CreateKey', {}))).KeyMetadata.Arn;
+  const ask = async () => {
+    const { Level, Next, After } = await callOperator(data, 'AskCustody', { Who: 'thief', Subject });
+    return [Level, Next, After?.Level];
+  };
+  const moveOff = async (name: string) => {
+    await copyFile(join(data, name), join(disk, name));
+    await rm(join(data, name));
+  };
+  assert.deepEqual(await ask(), ['for-ever', 'Keep the seal on another disk than the data.', 'for-now']);
+  await server.stop();
+  await moveOff('seal');
+  server = await startServer({ data, args: ['--seal', join(disk, 'seal')] });
+  assert.deepEqual(await ask(), [
+    'for-now',
+    'Move the credentials file out of the data folder.',
+    'only-through',
+  ]);
+  await moveOff('credentials');
+  assert.deepEqual(await ask(), [
+    'only-through',
+    'No change would improve this while you use the data.',
+    undefined,
+  ]);
+});
