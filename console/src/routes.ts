@@ -14,7 +14,7 @@ export const areas: readonly Area[] = [
   {
     path: '/custody/*',
     component: lazy(() => import('./custody/routes.tsx')),
-    links: [{ text: 'Who could read it', path: '/custody' }],
+    links: [{ text: 'Your keys and data', path: '/custody' }],
   },
   {
     path: '/activity/*',

@@ -4,6 +4,7 @@ import { FIRST_ACCOUNT } from '../core/ids.ts';
 import {
   type Rating as ApiRating,
   type CompareEncryptionResponse,
+  partyGroupValues,
   type Reader,
   wayIdValues,
 } from '../core/shapes/lockholm.ts';
@@ -13,7 +14,7 @@ import { rateParty, ratingOf } from './ask/rating.ts';
 import { Collector } from './collect/collector.ts';
 import { EXPORT_HOURS } from './cost/cost.ts';
 import { prices } from './cost/prices.ts';
-import { isYes } from './levels.ts';
+import { isSafe, isYes, type Level } from './levels.ts';
 import { collectEvidence } from './report/evidence.ts';
 import type { ReporterParts } from './report/parts.ts';
 import type { RatedParty, Rating } from './report/report.ts';
@@ -41,45 +42,74 @@ export const toReader = (party: RatedParty): Reader => ({
   ...toApiRating(party),
 });
 
+/** One party's answers for all ways, in their order. */
+interface Column extends RatedParty {
+  readonly ratings: readonly Rating[];
+}
+
 /** The operator's comparison is that of the first account. */
 export async function compareEncryption(
   sources: ReporterParts,
 ): Promise<Omit<CompareEncryptionResponse, 'SetUp'>> {
   const collector = await Collector.open(sources);
-  const judged = await Array.fromAsync(wayIdValues, async (id) => {
+  const ladders = await Array.fromAsync(wayIdValues, async (id) => {
     const found = waySubject(id, sources.viewer ?? FIRST_ACCOUNT, sources.now());
-    return { id, ladder: new Ladder(await collectEvidence(sources, collector, found), found.subject) };
+    return new Ladder(await collectEvidence(sources, collector, found), found.subject);
   });
-  // Some parties exist only for some ways, such as the administrators of HSMs.
-  const all = judged.flatMap(({ ladder }) => mainParties(ladder.judged).map((actor) => ({ ladder, actor })));
-  const columns = all
-    .filter(({ actor }, index) => all.findIndex((each) => each.actor.id === actor.id) === index)
-    .filter(
-      ({ actor }) =>
-        actor.kind !== 'strangers' ||
-        judged.some(({ ladder }) => ladder.place(sameActorIn(ladder.judged, actor)).level !== 'no'),
-    );
+  const columns = columnsOf(ladders);
   return {
-    Parties: columns.map(({ ladder, actor }) => {
-      const { name, role } = rateParty(ladder, actor, true);
-      return { Actor: actor.id, Name: name, Role: role };
-    }),
-    Ways: judged.map(({ id, ladder }) => ({
+    Parties: columns.map(({ actor, name, role }) => ({ Actor: actor, Name: name, Role: role })),
+    Ways: wayIdValues.map((id, row) => ({
       Id: id,
       Subject: wayName(id),
       Name: ways[id].name,
       About: ways[id].about,
       Steps: ways[id].steps,
       MonthlyCents: Math.round(ways[id].usd * 100),
-      Ratings: columns.map(({ actor }) => {
-        const rating = toApiRating(ratingOf(ladder.place(sameActorIn(ladder.judged, actor))));
-        // This way does not remove the risk of a break-in, but moves it.
-        const isMoved =
-          id === 'own-server' && isYes(rating.Level) && ['intruder', 'thief'].includes(actor.kind);
-        return isMoved ? { ...rating, How: 'on your own machine' } : rating;
-      }),
+      Ratings: columns.flatMap(({ ratings }) => ratings[row] ?? []).map(toApiRating),
     })),
+    Conclusion: conclusionOf(columns),
     Supposed: SUPPOSED,
     Warnings: collector.warnings,
   };
+}
+
+/** Some parties exist only for some ways. Strangers get a column only if it says something else than No. */
+function columnsOf(ladders: readonly Ladder[]): readonly Column[] {
+  const columns = new Map<string, Column>();
+  for (const ladder of ladders)
+    for (const actor of mainParties(ladder.judged)) {
+      if (columns.has(actor.id)) continue;
+      const ratings = ladders.map((each, row) => {
+        const rating = ratingOf(each.place(sameActorIn(each.judged, actor)));
+        // The last way does not remove the risk of a break-in, but moves it.
+        const isMoved = wayIdValues[row] === 'own-server' && ['intruder', 'thief'].includes(actor.kind);
+        return isMoved && isYes(rating.level) ? { ...rating, how: 'on your own machine' } : rating;
+      });
+      columns.set(actor.id, { ...rateParty(ladder, actor, true), ratings });
+    }
+  return [...columns.values()]
+    .filter(({ group, ratings }) => group !== 'strangers' || ratings.some(({ level }) => level !== 'no'))
+    .sort((a, b) => partyGroupValues.indexOf(a.group) - partyGroupValues.indexOf(b.group));
+}
+
+/** Names the easiest way that keeps the provider and all governments out while the data is in use. */
+function conclusionOf(columns: readonly Column[]): string {
+  const asked = columns.filter(({ group }) => group === 'provider' || group === 'government');
+  const firstWay = (holds: (level: Level) => boolean) =>
+    wayIdValues.find(
+      (id, row) =>
+        id !== 'own-hsms-disconnected' &&
+        asked.every(({ ratings }) => holds(ratings[row]?.level ?? 'not-known')),
+    );
+  const [safe, keepsKey] = [firstWay(isSafe), firstWay((level) => level === 'for-now' || isSafe(level))];
+  if (safe === undefined)
+    return 'With this set-up, no way is known to keep the provider and governments out.';
+  if (safe === wayIdValues[0])
+    return 'No provider or government can read your data without you, even if you only tick the box. HSMs help against intruders and thieves.';
+  const partly =
+    keepsKey && keepsKey !== safe
+      ? ` “${ways[keepsKey].name}” keeps the key from them, but not the data.`
+      : '';
+  return `To keep the provider and governments out while you use the data, choose “${ways[safe].name}”.${partly}`;
 }

@@ -103,7 +103,7 @@ export const waySubject = (id: WayId, account: AccountId, now: number): FoundSub
   kind: 'key',
   name: wayName(id),
   account,
-  aliases: [NEW_KEY],
+  aliases: ['a new key'],
   subject: { key: NEW_KEY },
   under: [],
   keys: [{ nameInFacts: NEW_KEY, account, isSupposed: true, materials: [ways[id].material(account, now)] }],

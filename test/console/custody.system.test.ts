@@ -1,4 +1,4 @@
-/** Home and "Who could read it". The tests run in order: the first one needs an empty account. */
+/** Home and "Your keys and data". The tests run in order. */
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -18,6 +18,7 @@ const facts = [
   { fact: 'provider', party: 'Example Cloud', host: 'this' },
   { fact: 'law', party: 'Example Cloud', law: 'US' },
   { fact: 'law', party: 'Example GmbH', law: 'DE' },
+  { fact: 'selfhosted', account: '000000000000' },
 ].map((fact) => ({ ...fact, 'declared-by': 'the operator', 'declared-at': '2026-11-24' }));
 await writeFile(config, JSON.stringify({ facts }));
 const { open, json, query, request, createUser } = await startConsole({ args: ['--config', config] });
@@ -25,6 +26,8 @@ after(() => folder.remove());
 
 const MARKUP = '<img src=x onerror=alert(1)><b>bold';
 const heading = (page: Page, name: string | RegExp) => page.getByRole('heading', { name }).waitFor();
+const answer = (page: Page, text: string | RegExp) =>
+  page.locator('.panel').getByText(text).first().waitFor();
 const party = (page: Page, name: string) => page.locator('.readers').getByRole('button', { name });
 
 async function createKey(alias: string, ...accounts: readonly string[]): Promise<string> {
@@ -53,16 +56,49 @@ async function checkLayout(page: Page): Promise<void> {
   }
 }
 
-test('an empty account is offered the ways to encrypt', async (t) => {
+async function choose(page: Page, label: string, option: string): Promise<void> {
+  await page.getByRole('button', { name: label }).click();
+  await page.getByRole('option', { name: option }).first().click();
+}
+
+test('the first screen says what to choose and why, and marks a "what if"', async (t) => {
   const page = await open(t, '/');
-  const row = (name: string) => page.getByRole('row', { name }).getByRole('cell');
-  assert.equal(await row('Tick the box').first().textContent(), 'Yes, has the key');
-  assert.equal(await row('HSMs on your machine, disconnected').first().textContent(), 'No');
-  assert.match((await row('HSMs on this server').last().textContent()) ?? '', /^\$2,337/);
-  await checkPage(page, 'home-empty');
+  const blocks = (level: string) => page.locator(`.ways td.${level}`);
+  await answer(page, /^Yes, for ever\. The US government can order Example Cloud to copy the key/);
+  await page.getByText('while you use the data, choose “Lockholm on your own machine”').waitFor();
+  assert.equal(await blocks('for-ever').first().getAttribute('rowspan'), '5');
+  assert.equal(await blocks('only-through').first().getAttribute('rowspan'), '8');
+  await page.getByRole('rowheader', { name: /HSMs on this server.*\$2,337/ }).waitFor();
+  await checkPage(page, 'home');
+  await page.getByRole('button', { name: 'Show the steps' }).click();
+  await page.getByText('lockholm key-store create NEW_STORE').waitFor();
+  await blocks('for-now').getByRole('button').first().click();
+  await answer(page, /^Yes, for now\. The key stays in your HSMs, but Example Cloud can use it/);
+  await page.getByRole('button', { name: 'Show the path' }).click();
+  await page.getByRole('img', { name: /^Yes, for now: Example Cloud/ }).waitFor();
+  await checkPage(page, 'home-path');
+
+  await choose(page, 'Whose machine', 'our own machine');
+  await page.getByText('What if: nothing has been changed').waitFor();
+  await page.getByText('No provider or government can read your data without you').waitFor();
+  await answer(page, /^What if: The German government/);
+  await checkPage(page, 'home-what-if');
+  await page.getByRole('button', { name: 'Reset' }).click();
+  await page.getByRole('link', { name: 'More parties' }).click();
+  await heading(page, 'Can they read a new key without you?');
+  await party(page, 'Strangers').waitFor();
 });
 
-test('Home ranks the findings, and leads to the path of the first', async (t) => {
+test('the first screen fits a phone, with one party at a time', async (t) => {
+  const page = await open(t, '/');
+  await page.setViewportSize({ width: 375, height: 800 });
+  await choose(page, 'Party', 'A thief');
+  await answer(page, /A thief of the disk can take the key/);
+  assert.equal(await page.getByRole('columnheader').count(), 2);
+  assert.ok(await page.evaluate('document.documentElement.scrollWidth <= 375'));
+});
+
+test('the findings are ranked, and lead to the path of the first', async (t) => {
   const key = await createKey('payroll');
   await createKey('public', '*');
   await request('s3', '/invoices', { method: 'PUT' });
@@ -73,7 +109,8 @@ test('Home ranks the findings, and leads to the path of the first', async (t) =>
   await request('s3', `/invoices/${encodeURIComponent(MARKUP)}`, { method: 'PUT', body: 'x', headers });
   await query('ec2', 'CreateVolume', { Version: '2016-11-15', AvailabilityZone: 'us-east-1a', Size: '1' });
 
-  const page = await open(t, '/');
+  const page = await open(t, '/custody');
+  await page.getByRole('button', { name: 'Show the steps' }).click();
   await page.getByText('lockholm policy remove-statement').waitFor();
   assert.deepEqual(await page.locator('.findings h3').allTextContents(), [
     'Public',
@@ -81,58 +118,60 @@ test('Home ranks the findings, and leads to the path of the first', async (t) =>
     'Seal beside the data',
     'Access key beside the data',
   ]);
-  await checkPage(page, 'home');
+  await checkPage(page, 'custody-subjects');
   await page.getByRole('link', { name: 'See the path' }).click();
-  await heading(page, /^Yes, .* can read alias\/public\./);
+  await heading(page, 'Can they read alias/public without you?');
   await page.locator('.node', { hasText: 'Call kms:Decrypt' }).getByText('Stop it here').waitFor();
   await checkPage(page, 'custody-public');
 });
 
 test('an officer asks about parties and countries, tries changes, and prints the report', async (t) => {
   const page = await open(t, '/custody');
-  await page.getByRole('link', { name: 'alias/payroll' }).waitFor();
-  await checkPage(page, 'custody-subjects');
-  await page.getByRole('link', { name: 'alias/payroll' }).click();
-  await heading(page, 'Yes, whoever runs this server can read alias/payroll.');
-  await party(page, 'Example Cloud').press('Enter');
-  await heading(page, 'Yes, Example Cloud can read alias/payroll.');
-  await page.getByRole('img', { name: /^Can read: Example Cloud.*Control the machine/ }).waitFor();
+  await page.getByRole('table').getByRole('link', { name: 'alias/payroll' }).click();
+  await answer(page, /^Yes, for ever\. Example Cloud can copy the key/);
+  await page.getByRole('img', { name: /^Yes, for ever: Example Cloud.*Control the machine/ }).waitFor();
+  assert.equal(await page.locator('.readers button').count(), 6);
   await checkLayout(page);
   await checkPage(page, 'custody');
 
-  await page.getByRole('button', { name: 'Jurisdiction' }).click();
+  await page.getByRole('button', { name: 'Another government' }).click();
   await page.keyboard.type('Switz');
   await page.getByRole('option', { name: 'Switzerland' }).click();
-  await heading(page, /an authority under CH law can read/);
+  await answer(page, /^No\. The Swiss government can order nobody/);
   await checkLayout(page);
-  await checkPage(page, 'custody-authority');
 
-  await party(page, 'Example Cloud').click();
+  await party(page, 'The US government').press('Enter');
   await page.getByLabel('HSMs on my machine').click();
-  await party(page, 'Example Cloud').getByText('Can read').waitFor();
-  await heading(page, 'Hypothetically: Yes, Example Cloud can read');
+  await answer(page, /^Yes, for now\. The key stays in your HSMs/);
   await page.getByLabel('Key store disconnected').click();
-  await heading(page, 'Hypothetically: No, Example Cloud cannot read');
-  await party(page, 'Example Cloud').getByText('Today: can read').waitFor();
+  await answer(page, /^Only through you\. Once you reconnect/);
+  await party(page, 'The US government').getByText('Today: Yes, for ever').waitFor();
   await page.getByText('may have kept a copy').waitFor();
   await checkLayout(page);
   await checkPage(page, 'custody-what-if');
+  await page.getByRole('button', { name: 'Show all parties' }).click();
   await party(page, 'A thief of the disk').click();
-  await heading(page, 'Hypothetically: Not alone');
+  await answer(page, /^Only through you\. A thief of the disk can get a locked copy/);
   await checkLayout(page);
-  await checkPage(page, 'custody-with-others');
+  await checkPage(page, 'custody-all-parties');
   await page.getByLabel('Key exported to KMS').click();
-  await heading(page, 'Hypothetically: Yes, a thief of the disk');
+  await answer(page, /^Yes, for ever\. A thief of the disk/);
   await page.goBack();
-  await heading(page, 'Hypothetically: Not alone');
+  await answer(page, /^Only through you\./);
 
+  await goTo(page, '/custody');
   await page.getByRole('link', { name: 'Printable report' }).click();
-  await heading(page, /Hypothetically: .* any authority/);
+  await answer(page, /A thief of the disk can take the key/);
   await page.getByRole('button', { name: 'Print' }).click({ trial: true });
   await checkPage(page, 'custody-report');
   await page.emulateMedia({ media: 'print' });
   assert.equal(await page.getByRole('navigation').count(), 0);
-  assert.ok(await page.getByText('Hypothetical: nothing has been changed').isVisible());
+  const printed = await page.locator('.custody-report').innerText();
+  assert.match(
+    printed,
+    /We run this server on a machine of Example Cloud.*Tick the box.*alias\/payroll.*Finding 1: Public/s,
+  );
+  assert.doesNotMatch(printed, /thief-of|operator-as-one|authority:|data-folder|service-account/);
   const saved = process.env.CONSOLE_SCREENSHOTS;
   if (saved) await page.pdf({ path: join(saved, 'custody-report.pdf'), format: 'A4' });
 });
@@ -152,21 +191,21 @@ test('markup in a name is text, the diagram fits a phone, and an unknown name is
     .waitFor();
 });
 
-test('Home stays small with 10,000 keys, whose pages of findings it merges', async (t) => {
+test('the list stays small with 10,000 keys, whose pages of findings it merges', async (t) => {
   const page = await open(t, '/access/roles');
   // Creating so many keys would take minutes, so the listing is replaced.
   await page.route('**/', (route) => {
     if (!route.request().headers()['x-amz-target']?.endsWith('ListCustodyFindings')) return route.continue();
     const first = Number(route.request().postDataJSON().After ?? 0);
     const names = Array.from({ length: 200 }, (_, i) => `alias/key-${first + i}`);
-    const Subjects = names.map((Name) => ({ Name, Label: Name, Kind: 'key', About: 'key', Ability: 'yes' }));
+    const Subjects = names.map((Name) => ({ Name, Label: Name, Kind: 'key', About: 'key', Readers: [] }));
     const Findings = [
       { Rank: 0, Title: 'Public', Text: 'anybody can read', Actor: 'anybody', Subjects: names },
     ];
     const Next = first < 9800 ? String(first + 200) : undefined;
     return route.fulfill({ json: { Subjects, Findings, Omitted: [], Warnings: [], Next } });
   });
-  await goTo(page, '/');
+  await goTo(page, '/custody');
   await page.getByText('9,997 more').waitFor();
   assert.ok((await page.locator('main a').count()) < 50);
   await page.getByRole('searchbox').fill('key-9999');
@@ -175,13 +214,13 @@ test('Home stays small with 10,000 keys, whose pages of findings it merges', asy
 
 test('a restricted user sees what is allowed, and what is denied', async (t) => {
   const page = await open(t, '/', await createUser('reader', ['lockholm:DescribeCustody']));
-  await page.getByRole('alert').getByText('lockholm:ListCustodyFindings').waitFor();
+  await page.getByRole('alert').getByText('lockholm:CompareEncryption').waitFor();
   await goTo(page, '/custody?subject=payroll');
-  await party(page, 'Example Cloud').getByText('Can read').waitFor();
+  await party(page, 'The US government').getByText('Yes, for ever').waitFor();
   await page.getByRole('alert').getByText('lockholm:AskCustody').waitFor();
   await checkPage(page, 'custody-denied');
-  await goTo(page, '/custody/ways');
-  await page.getByRole('alert').getByText('lockholm:CompareEncryption').waitFor();
+  await goTo(page, '/custody');
+  await page.getByRole('alert').getByText('lockholm:ListCustodyFindings').waitFor();
 });
 
 test('an earlier answer is not shown when the question now fails', async (t) => {
@@ -196,4 +235,15 @@ test('an earlier answer is not shown when the question now fails', async (t) => 
   await goTo(page, path);
   await page.getByText('Access denied').or(page.locator('.headline')).first().waitFor();
   assert.equal(await page.locator('.headline, .readers').count(), 0);
+});
+
+test('a tenant records its own law', async (t) => {
+  const page = await open(t, '/');
+  await page.getByRole('button', { name: 'Our law' }).click();
+  await page.keyboard.type('France');
+  await page.getByRole('option', { name: 'French law' }).click();
+  await page.getByRole('button', { name: 'Record our law' }).click();
+  await page.getByText('What if: nothing has been changed').waitFor({ state: 'detached' });
+  await page.getByRole('columnheader', { name: 'The French government' }).waitFor();
+  assert.deepEqual(await json('lockholm', 'Lockholm.GetAccountLaw'), { Laws: ['FR'] });
 });

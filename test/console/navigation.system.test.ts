@@ -70,17 +70,17 @@ test('a wrong secret is named as such', async (t) => {
 test('the pages with colours of their own pass axe in dark mode, and each starts at its top', async (t) => {
   const { KeyMetadata } = await json<{ KeyMetadata: { KeyId: string } }>('kms', 'TrentService.CreateKey');
   const question = `subject=${KeyMetadata.KeyId}&who=authority:US&if=own-hsms&if=exported`;
-  const page = await open(t, '/custody/ways');
+  const page = await open(t, '/');
   await page.emulateMedia({ colorScheme: 'dark' });
   await page.locator('body.awsui-dark-mode').waitFor();
   await sees(page, 'Tick the box');
   await checkAccessibility(page);
-  await goTo(page, '/');
+  await goTo(page, '/custody');
   await sees(page, 'What to do first');
   await checkAccessibility(page);
   await goTo(page, `/custody?${question}&if=stopped`);
-  await sees(page, 'It can order you to give it access to your own machine');
-  await sees(page, 'Hypothetical: nothing has been changed');
+  await sees(page, 'The US government can order the provider to');
+  await sees(page, 'What if: nothing has been changed');
   await checkAccessibility(page);
   await page.evaluate('scrollTo(0, 200)');
   await link(page, 'Printable report').dispatchEvent('click');

@@ -38,9 +38,11 @@ test('a withdrawn imported key is not advised to move to a key that the operator
   await importInto(KeyId, randomBytes(32));
   const backups = [backupAt(kms.clock.time)];
   await kms.call('DeleteImportedKeyMaterial', { KeyId });
-  const { next, after: promised, steps } = await reporterOf(kms, { backups }).ask('operator', KeyId);
-  assert.equal(next, 'Remove the earlier copies and make sure that you have the only copy of the key.');
-  const material = /material (\w+)\.$/.exec(steps.at(-2) ?? '')?.[1] ?? '';
+  const first = await reporterOf(kms, { backups }).ask('operator', KeyId);
+  assert.deepEqual([first.next, first.after?.level], ['Remove the earlier copies.', 'not-known']);
+  const { level: without, next, after: promised, steps } = await reporterOf(kms).ask('operator', KeyId);
+  assert.deepEqual([without, next], ['not-known', 'Make sure that you have the only copy of the key.']);
+  const material = /material (\w+)\.$/.exec(steps[0] ?? '')?.[1] ?? '';
   const declared = [declare('sole', { party: 'tenant', material })];
   const { answer } = await reporterOf(kms, { declared }).ask('operator', KeyId);
   assert.deepEqual([promised?.answer, answer], ['Only through you', 'Only through you']);

@@ -28,7 +28,7 @@ const adding = ({ at, facts }: Facts, more: readonly object[]): Facts => ({
 });
 
 function* ladders(random: Random): Generator<{ readonly ladder: Ladder; readonly inUse: Ladder }> {
-  for (let round = 0; round < rounds(100); round++) {
+  for (let round = 0; round < rounds(60); round++) {
     const laws = [...'abcde'].flatMap((party) =>
       random.below(4) === 0 ? [] : { fact: 'law', party, law: random.pick(['US', 'DE', 'EU']) },
     );

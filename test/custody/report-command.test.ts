@@ -239,16 +239,13 @@ test('an answer has the level, the path, who would notice, and one next step', a
     'Next: encrypt the data again under a key in HSMs on your own machine. The answer then becomes "Yes, for now".',
   ]);
   const full = (await ask('our hosting company', arn, '--steps', '--why')).lines.join('\n');
-  assert.match(
-    full,
-    /\d\. lockholm key-store create .*They can control the machine.*Nobody declared who rents out.*what is possible/s,
-  );
+  assert.match(full, /\d\. lockholm key-store create .*They can control the machine.*what is possible/s);
   for (const [who, start] of [
     [
       'a thief',
       'Yes, for ever. A thief of the disk can take the key from the data folder, and open it with the seal beside it.',
     ],
-    ['staff', 'Yes, for now. The operator’s staff can use the key through this server, with an access key.'],
+    ['staff', 'Yes, for now. The operator’s staff can use the key through this server.'],
     [
       'release',
       'Yes, for ever. Release can change the software of this server, and take the key at the next start.',
@@ -256,8 +253,8 @@ test('an answer has the level, the path, who would notice, and one next step', a
     ['EU government', 'Yes, for ever. A government in the EU can order '],
     ['strangers', 'No. Strangers can neither get the key nor have it used.'],
   ] as const) {
-    const [first] = (await ask(who)).lines;
-    assert.ok(first?.startsWith(start), first);
+    const [first = ''] = (await ask(who)).lines;
+    assert.ok(first.startsWith(start), first);
   }
 });
 

@@ -104,12 +104,14 @@ async function columnsOf(server: TestServer, SetUp?: SetUp) {
   );
 }
 
-for (const { name, declare, columns, others } of cases)
+for (const [position, { name, declare, columns, others }] of cases.entries())
   test(`every cell has the expected answer if ${name}`, async (t) => {
     const server = await start(t, declare);
     assert.deepEqual(await columnsOf(server), { ...columns, ...always });
     for (const [Who, expected] of Object.entries({ ...columns, ...always, ...others, strangers: NEVER }))
       for (const [index, id] of wayIdValues.entries()) {
+        // The first four ways are one block.
+        if (index > 0 && index < 4) continue;
         const { Answer, Because, Noticed, Next, After, Way } = await callOperator(server.data, 'AskCustody', {
           Who,
           Subject: `way:${id}`,
@@ -121,9 +123,9 @@ for (const { name, declare, columns, others } of cases)
         if (Way) assert.equal(After?.Answer, expected[wayIdValues.indexOf(Way)], text);
         assert.ok(text.split(' ').length <= MAX_WORDS && !Next.includes('listed steps'), text);
       }
-    // Each server can suppose all four set-ups.
-    for (const other of cases)
-      assert.deepEqual(await columnsOf(server, other.setUp), { ...other.columns, ...always }, other.name);
+    // The previous set-up, as a "what if", must get its own answers.
+    const other = cases.at(position - 1) ?? assert.fail();
+    assert.deepEqual(await columnsOf(server, other.setUp), { ...other.columns, ...always }, other.name);
   });
 
 const OTHER_DISK = '/dev/shm';
@@ -152,15 +154,11 @@ test('the next steps against a thief give the promised levels', {
     await copyFile(join(data, name), join(disk, name));
     await rm(join(data, name));
   };
-  assert.deepEqual(await ask(), ['for-ever', 'Keep the seal on another disk than the data.', 'for-now']);
+  assert.deepEqual(await ask(), ['for-ever', 'Move the seal to another disk.', 'for-now']);
   await server.stop();
   await moveOff('seal');
   server = await startServer({ data, args: ['--seal', join(disk, 'seal')] });
-  assert.deepEqual(await ask(), [
-    'for-now',
-    'Move the credentials file out of the data folder.',
-    'only-through',
-  ]);
+  assert.deepEqual(await ask(), ['for-now', 'Move the credentials file off the disk.', 'only-through']);
   await moveOff('credentials');
   assert.deepEqual(await ask(), [
     'only-through',

@@ -153,7 +153,7 @@ test('a diagram shows the step that the advice removes', async () => {
   });
   assert.deepEqual(
     Diagrams?.[0]?.Nodes.flatMap(({ Label, CutBy }) => (CutBy ? [Label, CutBy] : [])),
-    ['Get the seal', 'Keep the seal on another disk than the data'],
+    ['Get the seal', 'Move the seal to another disk'],
   );
 });
 

@@ -1,15 +1,14 @@
-/** The answer to one question: a sentence, the path as a picture, and what stops it. */
+/** The answer to one question: the level, the path and the next step, and its proof as a picture. */
 import Box from '@cloudscape-design/components/box';
-import ColumnLayout from '@cloudscape-design/components/column-layout';
+import Button from '@cloudscape-design/components/button';
 import CopyToClipboard from '@cloudscape-design/components/copy-to-clipboard';
 import ExpandableSection from '@cloudscape-design/components/expandable-section';
-import Icon from '@cloudscape-design/components/icon';
 import SegmentedControl from '@cloudscape-design/components/segmented-control';
 import SpaceBetween from '@cloudscape-design/components/space-between';
-import { useState } from 'react';
+import { type ReactNode, useState } from 'react';
 import type { AskCustodyResponse, Question } from '../api/lockholm.ts';
 import { PathDiagram, Steps } from './diagram.tsx';
-import { capitalize, Sentences, type Tone, verdicts } from './verdict.tsx';
+import { Sentences, type Tone } from './verdict.tsx';
 
 const questions: Readonly<Record<Question, string>> = {
   M: 'Take the key',
@@ -19,38 +18,63 @@ const questions: Readonly<Record<Question, string>> = {
 
 interface AnswerProps {
   readonly answer: AskCustodyResponse;
-  /** Access is not a danger if the actor owns the data. */
-  readonly isOwner: boolean;
+  readonly tone?: Tone;
 }
 
-export function Headline({ answer, isOwner }: AnswerProps) {
-  const { tone, icon } = verdicts[answer.Ability];
+interface PanelProps extends AnswerProps {
+  /** Says who and what the answer is about. */
+  readonly about: string;
+  /** A link or button below the path. */
+  readonly action?: ReactNode;
+}
+
+/** The whole answer in at most 60 words. The commands of the next step appear on request. */
+export function AnswerPanel({ answer, tone = answer.Level, about, action }: PanelProps) {
+  const { Answer, Because, Noticed, Next, After, Supposed } = answer;
+  const [hasSteps, showSteps] = useState(false);
   return (
-    <div className={`headline ${isOwner ? 'own' : tone}`}>
-      <Icon name={icon} size="big" />
+    <div className="panel">
       <div>
-        <h2>
-          {answer.Stopped && answer.Supposed === undefined && 'Hypothetically: '}
-          {answer.Answer}
-        </h2>
-        <p>
-          {capitalize(answer.Because)} {answer.Noticed}
+        <p className="small">
+          {Supposed.length > 0 && 'What if: '}
+          {about}
         </p>
+        <p className="headline">
+          <strong className={tone}>{Answer}.</strong> {Because} {Noticed}
+        </p>
+        {action}
       </div>
+      {Next !== '' && (
+        <div>
+          <p className="small">{answer.Level === 'no' ? 'Keep in mind' : 'Next step'}</p>
+          <p>
+            {Next}{' '}
+            {After && (
+              <>
+                The answer then becomes <strong className={After.Level}>{After.Answer}</strong>.
+              </>
+            )}
+          </p>
+          {After && (
+            <Button variant="primary" ariaExpanded={hasSteps} onClick={() => showSteps(!hasSteps)}>
+              {hasSteps ? 'Hide the steps' : 'Show the steps'}
+            </Button>
+          )}
+          {hasSteps && <StepList steps={answer.Steps} />}
+        </div>
+      )}
     </div>
   );
 }
 
-export function Answer({ answer, isOwner }: AnswerProps) {
-  const { Diagrams = [], Notes } = answer;
+/** The proof of an answer, as a picture and step by step. */
+export function Proof({ answer: { Diagrams = [], Notes }, tone }: AnswerProps) {
   const [chosen, choose] = useState<string>();
   const diagram = Diagrams.find(({ Question }) => Question === chosen) ?? Diagrams[0];
   if (diagram === undefined) return null;
-  const tone: Tone = isOwner ? 'own' : verdicts[diagram.Ability].tone;
-  const hasSteps = diagram.Nodes.length > 2;
   return (
     <SpaceBetween size="m">
-      <PathDiagram key={diagram.Question} diagram={diagram} tone={tone} medium="screen" />
+      <PathDiagram key={diagram.Question} diagram={diagram} tone={tone === 'yours' ? tone : diagram.Level} />
       {Diagrams.length > 1 && (
         <div className="centered">
           <SegmentedControl
@@ -61,55 +85,40 @@ export function Answer({ answer, isOwner }: AnswerProps) {
           />
         </div>
       )}
-      <ColumnLayout columns={hasSteps ? 2 : 1} variant="text-grid">
-        {hasSteps && (
-          <div>
-            <Box variant="h3">{diagram.Ability === 'no' ? 'What it would take' : 'Step by step'}</Box>
-            <Steps diagram={diagram} withBasis={false} />
-          </div>
-        )}
+      {diagram.Nodes.length > 2 && (
         <div>
-          <Box variant="h3">What stops it</Box>
-          <Advice answer={answer} />
+          <Box variant="h3" tagOverride="h2">
+            {diagram.Level === 'no' ? 'What it would take' : 'Step by step'}
+          </Box>
+          <Steps diagram={diagram} withBasis={false} />
+          <ExpandableSection headerText="How each step is known">
+            <Steps diagram={diagram} withBasis />
+            <Sentences all={Notes} />
+          </ExpandableSection>
         </div>
-      </ColumnLayout>
-      {Notes.length > 0 && (
-        <div className="small">
-          <Sentences all={Notes} />
-        </div>
-      )}
-      {hasSteps && (
-        <ExpandableSection headerText="How each step is known">
-          <Steps diagram={diagram} withBasis />
-        </ExpandableSection>
       )}
     </SpaceBetween>
   );
 }
 
 /** The server writes commands in lower case, and work by hand as sentences. */
-export const Advice = ({ answer: { Stops, Steps: steps } }: Pick<AnswerProps, 'answer'>) => (
-  <>
-    <p className="stops">{Stops}</p>
-    {steps.length > 0 && (
-      <ol className="advice">
-        {[...new Set(steps)].map((step) => (
-          <li key={step}>
-            {/^[A-Z]/.test(step) ? (
-              step
-            ) : (
-              <CopyToClipboard
-                variant="inline"
-                textToCopy={step}
-                textToDisplay={<code>{step}</code>}
-                copyButtonAriaLabel={`Copy ${step}`}
-                copySuccessText="Copied"
-                copyErrorText="The browser refused to copy"
-              />
-            )}
-          </li>
-        ))}
-      </ol>
-    )}
-  </>
+export const StepList = ({ steps }: { readonly steps: readonly string[] }) => (
+  <ol className="advice">
+    {[...new Set(steps)].map((step) => (
+      <li key={step}>
+        {/^[A-Z]/.test(step) ? (
+          step
+        ) : (
+          <CopyToClipboard
+            variant="inline"
+            textToCopy={step}
+            textToDisplay={<code>{step}</code>}
+            copyButtonAriaLabel={`Copy ${step}`}
+            copySuccessText="Copied"
+            copyErrorText="The browser refused to copy"
+          />
+        )}
+      </li>
+    ))}
+  </ol>
 );

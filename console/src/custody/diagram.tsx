@@ -1,8 +1,8 @@
 import Icon, { type IconProps } from '@cloudscape-design/components/icon';
 import { useId, useLayoutEffect, useRef, useState } from 'react';
 import type { Diagram, DiagramNode, NodeKind } from '../api/lockholm.ts';
-import { type Medium, NODE_WIDTH, type Placement, place } from './layout.ts';
-import { capitalize, type Tone, verdicts } from './verdict.tsx';
+import { NODE_WIDTH, type Placement, place } from './layout.ts';
+import { capitalize, icons, type Tone } from './verdict.tsx';
 
 const kinds: Readonly<Record<NodeKind, { icon: IconProps.Name; caption: string }>> = {
   actor: { icon: 'user-profile', caption: 'Who' },
@@ -20,7 +20,7 @@ const stepsOf = ({ Nodes }: Diagram): readonly DiagramNode[] =>
   Nodes.filter(({ Because }) => Because.length > 0);
 
 /** Measures the nodes, and places them again whenever the room changes. */
-function usePlacement(diagram: Diagram, medium: Medium) {
+function usePlacement(diagram: Diagram) {
   const frame = useRef<HTMLDivElement>(null);
   const [placement, setPlacement] = useState<Placement>();
   useLayoutEffect(() => {
@@ -29,33 +29,32 @@ function usePlacement(diagram: Diagram, medium: Medium) {
     const boxes = [...element.querySelectorAll<HTMLElement>('.node')];
     const update = () => {
       const heights = new Map(diagram.Nodes.map(({ Id }, i) => [Id, boxes[i]?.offsetHeight ?? 0]));
-      setPlacement(place(diagram, heights, element.clientWidth, medium));
+      setPlacement(place(diagram, heights, element.clientWidth));
     };
     const observer = new ResizeObserver(update);
     for (const each of [element, ...boxes]) observer.observe(each);
     update();
     return () => observer.disconnect();
-  }, [diagram, medium]);
+  }, [diagram]);
   return { frame, placement };
 }
 
 interface DiagramProps {
   readonly diagram: Diagram;
   readonly tone: Tone;
-  readonly medium: Medium;
 }
 
 /** Draws one path from an actor to the data. `Steps` is its text alternative. */
-export function PathDiagram({ diagram, tone, medium }: DiagramProps) {
-  const { frame, placement } = usePlacement(diagram, medium);
+export function PathDiagram({ diagram, tone }: DiagramProps) {
+  const { frame, placement } = usePlacement(diagram);
   const { width = 0, height = 0, scale = 1 } = placement ?? {};
   const steps = stepsOf(diagram);
-  const label = `${verdicts[diagram.Ability].words}: ${diagram.Nodes.map(({ Label }) => Label).join('; ')}`;
+  const label = `${diagram.Answer}: ${diagram.Nodes.map(({ Label }) => Label).join('; ')}`;
   return (
     <div ref={frame} className={`diagram ${tone}`} role="img" aria-label={label}>
       <div className="canvas" style={{ width: width * scale, height: height * scale }}>
         <div style={{ width, height, scale }}>
-          {placement && <Edges placement={placement} isUnknown={diagram.Ability === 'not known'} />}
+          {placement && <Edges placement={placement} isUnknown={diagram.Level === 'not-known'} />}
           {diagram.Nodes.map((node) => {
             const { x = 0, y = 0 } = placement?.corners.get(node.Id) ?? {};
             return (
@@ -74,9 +73,9 @@ export function PathDiagram({ diagram, tone, medium }: DiagramProps) {
   );
 }
 
-function lookOf({ Kind, IsReached, CutBy }: DiagramNode, { Ability }: Diagram): string {
+function lookOf({ Kind, IsReached, CutBy }: DiagramNode, { Level }: Diagram): string {
   if (Kind === 'actor' || Kind === 'data') return Kind;
-  if (Kind === 'party' && !IsReached && Ability === 'with others') return 'helper';
+  if (Kind === 'party' && !IsReached && Level === 'only-through') return 'helper';
   return IsReached ? `reached${CutBy ? ' cut' : ''}` : 'unreached';
 }
 
@@ -87,10 +86,13 @@ interface NodeProps {
   readonly number: number;
 }
 
-function NodeContent({ node: { Kind, Label, IsReached, CutBy }, diagram: { Ability }, number }: NodeProps) {
-  const { icon, caption } =
-    Kind === 'data' ? { ...verdicts[Ability], caption: verdicts[Ability].words } : kinds[Kind];
-  const other = Ability === 'with others' ? 'Must help' : 'Somebody else';
+function NodeContent({
+  node: { Kind, Label, IsReached, CutBy },
+  diagram: { Level, Answer },
+  number,
+}: NodeProps) {
+  const { icon, caption } = Kind === 'data' ? { icon: icons[Level], caption: Answer } : kinds[Kind];
+  const other = Level === 'only-through' ? 'Must help' : 'Somebody else';
   return (
     <>
       <span className="caption">

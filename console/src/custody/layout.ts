@@ -4,8 +4,8 @@ import type { Diagram, DiagramNode } from '../api/lockholm.ts';
 
 export const NODE_WIDTH = 136;
 /** Below the minimum the text is too small, so the path runs downwards instead. */
-const scales = { screen: { min: 0.72, max: 1.1 }, paper: { min: 0.54, max: 0.8 } } as const;
-export type Medium = keyof typeof scales;
+const MIN_SCALE = 0.72;
+const MAX_SCALE = 1.1;
 
 export interface Edge {
   readonly from: string;
@@ -41,16 +41,10 @@ function edgesOf({ Nodes }: Diagram): readonly Edge[] {
 }
 
 /** Lays the path out from left to right if that fits into `room`, and downwards otherwise. */
-export function place(
-  diagram: Diagram,
-  heights: ReadonlyMap<string, number>,
-  room: number,
-  medium: Medium,
-): Placement {
-  const { min, max } = scales[medium];
+export function place(diagram: Diagram, heights: ReadonlyMap<string, number>, room: number): Placement {
   const across = placeInDirection(diagram, heights, room, 'LR');
-  const chosen = across.scale >= min ? across : placeInDirection(diagram, heights, room, 'TB');
-  return { ...chosen, scale: Math.min(max, chosen.scale) };
+  const chosen = across.scale >= MIN_SCALE ? across : placeInDirection(diagram, heights, room, 'TB');
+  return { ...chosen, scale: Math.min(MAX_SCALE, chosen.scale) };
 }
 
 function placeInDirection(

@@ -1,14 +1,8 @@
 /** The question of a custody page. It is kept in the address, so that it can be shared. */
 import { useSearchParams } from 'react-router';
-import type { Reader, WhatIf } from '../api/lockholm.ts';
+import type { WhatIf } from '../api/lockholm.ts';
 
-export const OPERATOR = 'operator-as-one';
-
-export const parents = [{ text: 'Who could read it', path: '/custody' }];
-
-/** The parties that most people ask about. */
-export const isMain = ({ Kind }: Reader): boolean =>
-  ['authority', 'host-provider', OPERATOR, 'thief-of-disk'].includes(Kind);
+export const parents = [{ text: 'Your keys and data', path: '/custody' }];
 
 export const changes = {
   'own-hsms': 'HSMs on my machine',
@@ -21,6 +15,7 @@ export const allChanges = Object.keys(changes) as readonly Change[];
 
 export interface Question {
   readonly subject: string;
+  /** Empty until a party is chosen. */
   readonly who: string;
   readonly supposed: readonly Change[];
 }
@@ -29,21 +24,20 @@ export function useQuestion(): readonly [Question, (change: Partial<Question>) =
   const [search, setSearch] = useSearchParams();
   const question = {
     subject: search.get('subject') ?? '',
-    who: search.get('who') || OPERATOR,
+    who: search.get('who') ?? '',
     supposed: allChanges.filter((change) => search.getAll('if').includes(change)),
   };
   return [question, (change) => setSearch(searchOf({ ...question, ...change }))];
 }
 
-const searchOf = ({ subject = '', who = OPERATOR, supposed = [] }: Partial<Question>) =>
+const searchOf = ({ subject = '', who = '', supposed = [] }: Partial<Question>) =>
   new URLSearchParams([
     ['subject', subject],
-    ...(who === OPERATOR ? [] : [['who', who]]),
+    ...(who === '' ? [] : [['who', who]]),
     ...supposed.map((change) => ['if', change]),
   ]);
 
-export const custodyPath = (question: Partial<Question>, page = ''): string =>
-  `/custody${page}?${searchOf(question)}`;
+export const custodyPath = (question: Partial<Question>): string => `/custody?${searchOf(question)}`;
 
 /** Returns the members that AskCustody and DescribeCustody share. */
 export const inputOf = ({ subject, supposed }: Omit<Question, 'who'>) => ({

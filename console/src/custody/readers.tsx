@@ -1,28 +1,13 @@
-/** All parties at a glance. Choosing one asks about it. */
+/** The parties at a glance. Choosing one asks about it. */
+import Button from '@cloudscape-design/components/button';
 import Select from '@cloudscape-design/components/select';
-import type { Reader, ReaderGroup } from '../api/lockholm.ts';
-import { toneOf, Verdict, verdicts } from './verdict.tsx';
+import { useState } from 'react';
+import { allLaws, lawName } from '../../../src/core/laws.ts';
+import type { Reader } from '../api/lockholm.ts';
+import { toneOf, Verdict } from './verdict.tsx';
 
-export const groups: Readonly<Record<ReaderGroup, string>> = {
-  operator: 'The operator',
-  provider: 'Its suppliers',
-  authority: 'Governments',
-  thief: 'Thieves',
-  outsider: 'Outsiders',
-  owner: 'Your side',
-};
-
-const regionNames = new Intl.DisplayNames('en', { type: 'region', fallback: 'none' });
-const letters = [...'ABCDEFGHIJKLMNOPQRSTUVWXYZ'];
-/** These codes have names in CLDR, but are not jurisdictions. */
-const notJurisdictions = ['EZ', 'QO', 'UN', 'XA', 'XB', 'ZZ'];
-const jurisdictions = letters
-  .flatMap((first) => letters.map((second) => first + second))
-  .filter((code) => new Intl.Locale(`und-${code}`).region === code && !notJurisdictions.includes(code))
-  .flatMap((code) => {
-    const label = regionNames.of(code);
-    return label === undefined ? [] : { label, value: `authority:${code}` };
-  })
+const governments = allLaws
+  .map((law) => ({ label: lawName(law), value: `authority:${law}` }))
   .sort((a, b) => a.label.localeCompare(b.label));
 
 interface ReadersProps {
@@ -36,54 +21,53 @@ interface ReadersProps {
 }
 
 export function Readers({ readers, today, isStale, who, onChoose }: ReadersProps) {
+  const [isAll, showAll] = useState(false);
   // Each party keeps its place when its answer changes.
-  const positionOf = ({ Actor }: Reader) => today.findIndex((each) => each.Actor === Actor);
-  const byGroup = Map.groupBy(
-    readers.toSorted((a, b) => positionOf(a) - positionOf(b)),
-    ({ Group }) => Group,
-  );
+  const positions = new Map(today.map(({ Actor }, index) => [Actor, index]));
+  const positionOf = ({ Actor }: Reader) => positions.get(Actor) ?? today.length;
+  const shown = readers
+    .filter(({ IsMain, Actor }) => isAll || IsMain || Actor === who)
+    .sort((a, b) => positionOf(a) - positionOf(b));
   return (
-    <div className="readers" aria-busy={isStale}>
-      {Object.entries(groups).map(([group, title]) => (
-        <section key={group} aria-label={title}>
-          <h3>{title}</h3>
-          {byGroup.get(group as ReaderGroup)?.map((reader) => {
-            const { Actor, Name, Ability } = reader;
-            const before = today[positionOf(reader)]?.Ability ?? Ability;
-            return (
-              <button
-                key={Actor}
-                type="button"
-                className={isStale ? '' : toneOf(reader)}
-                aria-pressed={Actor === who}
-                onClick={() => onChoose(Actor)}
-              >
-                <span className="name">{Name}</span>
-                {isStale ? (
-                  <span className="verdict">…</span>
-                ) : (
-                  <Verdict ability={Ability} tone={toneOf(reader)} />
-                )}
-                {!isStale && before !== Ability && (
-                  <span className="before">Today: {verdicts[before].words.toLowerCase()}</span>
-                )}
-              </button>
-            );
-          })}
-          {group === 'authority' && (
-            <Select
-              ariaLabel="Jurisdiction"
-              placeholder="Choose a country"
-              filteringType="auto"
-              filteringAriaLabel="Find a country"
-              expandToViewport
-              options={jurisdictions}
-              selectedOption={jurisdictions.find(({ value }) => value === who) ?? null}
-              onChange={({ detail }) => onChoose(detail.selectedOption.value ?? who)}
-            />
-          )}
-        </section>
-      ))}
-    </div>
+    <>
+      <div className="readers" aria-busy={isStale}>
+        {shown.map((reader) => {
+          const { Actor, Name, Answer, How } = reader;
+          const before = today[positionOf(reader)]?.Answer ?? Answer;
+          return (
+            <button
+              key={Actor}
+              type="button"
+              className={isStale ? '' : toneOf(reader)}
+              aria-pressed={Actor === who}
+              onClick={() => onChoose(Actor)}
+            >
+              <span className="name">{Name}</span>
+              {isStale ? (
+                <span className="verdict">…</span>
+              ) : (
+                <Verdict rating={reader} tone={toneOf(reader)} />
+              )}
+              <span className="small">{isStale ? '…' : before === Answer ? How : `Today: ${before}`}</span>
+            </button>
+          );
+        })}
+      </div>
+      <div className="more-readers">
+        <Select
+          ariaLabel="Another government"
+          placeholder="Another government"
+          filteringType="auto"
+          filteringAriaLabel="Find a country"
+          expandToViewport
+          options={governments}
+          selectedOption={governments.find(({ value }) => value === who) ?? null}
+          onChange={({ detail }) => onChoose(detail.selectedOption.value ?? who)}
+        />
+        <Button variant="inline-link" onClick={() => showAll(!isAll)}>
+          {isAll ? 'Show the main parties' : 'Show all parties'}
+        </Button>
+      </div>
+    </>
   );
 }

@@ -1,141 +1,153 @@
-/** The report on one subject, laid out for paper. */
+/** The report on the whole account, laid out for paper. */
 import Button from '@cloudscape-design/components/button';
 import { useIsFetching } from '@tanstack/react-query';
-import type { DescribeCustodyResponse, Reader } from '../api/lockholm.ts';
+import type {
+  CompareEncryptionResponse,
+  CustodySubject,
+  ListCustodyFindingsResponse,
+} from '../api/lockholm.ts';
+import type { List } from '../api/queries.ts';
 import { useIdentity } from '../api/session.ts';
+import { ErrorAlert } from '../components/error-alert.tsx';
 import { Loaded } from '../components/loaded.tsx';
 import { Page } from '../components/page.tsx';
 import { Time } from '../components/time.tsx';
-import { Advice, Headline } from './answer.tsx';
-import { PathDiagram, Steps } from './diagram.tsx';
-import { useCustody } from './queries.ts';
-import { custodyPath, inputOf, isMain, parents, useQuestion } from './question.ts';
-import { groups } from './readers.tsx';
-import { basisOf, Supposed } from './subject.tsx';
-import { capitalize, Palette, Sentences, toneOf, Verdict, verdicts, Warnings } from './verdict.tsx';
+import { AnswerPanel } from './answer.tsx';
+import { useCustody, useFindingPages } from './queries.ts';
+import { parents } from './question.ts';
+import { setUpWords } from './set-up.tsx';
+import { readerOf, useAccount } from './subjects.tsx';
+import { Assumptions, capitalize, Palette, Sentences, Verdict, Warnings } from './verdict.tsx';
+import { WayTable } from './ways.tsx';
 import './report.css';
 
-/** Each path costs one question. The table has all parties. */
-const MAX_PATHS = 8;
+const MAX_NAMES = 5;
+/** Each explained finding costs one question. */
+const MAX_EXPLAINED = 8;
 
 export function ReportPage() {
-  const [question] = useQuestion();
-  const described = useCustody('DescribeCustody', inputOf(question));
+  const comparison = useCustody('CompareEncryption', {});
+  const pages = useFindingPages();
+  const isComplete = comparison.data !== undefined && !pages.error && pages.loadMore === undefined;
   const isLoading = useIsFetching() > 0;
   return (
     <Page
-      title="Custody report"
-      parents={[
-        ...parents,
-        { text: described.data?.Subject.Label ?? question.subject, path: custodyPath(question) },
-      ]}
+      title="Printable report"
+      parents={parents}
       actions={
-        <Button variant="primary" loading={isLoading} disabled={!described.data} onClick={() => print()}>
+        <Button variant="primary" loading={isLoading} disabled={!isComplete} onClick={() => print()}>
           Print
         </Button>
       }
     >
-      <Loaded query={described}>{(found) => <Report described={found} who={question.who} />}</Loaded>
+      {pages.error && <ErrorAlert error={pages.error} onRetry={pages.refresh} />}
+      <Loaded query={comparison}>
+        {(found) => <Report comparison={found} pages={pages} time={comparison.dataUpdatedAt} />}
+      </Loaded>
     </Page>
   );
 }
 
-function Report({ described, who }: { readonly described: DescribeCustodyResponse; readonly who: string }) {
-  const { Subject, Readers } = described;
+function namesOf(names: readonly string[]): string {
+  const more = names.length - MAX_NAMES;
+  return `${names.slice(0, MAX_NAMES).join(', ')}${more > 0 ? ` and ${more.toLocaleString('en')} more` : ''}`;
+}
+
+interface ReportProps {
+  readonly comparison: CompareEncryptionResponse;
+  readonly pages: List<ListCustodyFindingsResponse>;
+  readonly time: number;
+}
+
+function Report({ comparison, pages, time }: ReportProps) {
   const { account } = useIdentity();
-  const shown = Readers.filter(
-    (reader) => isMain(reader) || (reader.Group === 'outsider' && reader.Ability !== 'no'),
-  );
-  const actors = [...new Set([who, ...shown.map(({ Actor }) => Actor)])].slice(0, MAX_PATHS);
+  const { subjects, parties, labels, findings, warnings, omitted } = useAccount(pages);
+  const alike = Map.groupBy(subjects, ({ About, Readers }) => JSON.stringify([About, Readers]));
+  const row = ([key, same]: readonly [string, readonly CustodySubject[]]) =>
+    same.slice(0, 1).map((first) => (
+      <tr key={key}>
+        <th scope="row">
+          <strong>{namesOf(same.map(({ Label }) => Label))}</strong>
+          <span className="small">{capitalize(first.About)}</span>
+        </th>
+        {parties.map(({ Actor }) => {
+          const reader = readerOf(first, Actor);
+          return (
+            <td key={Actor} className={reader?.Level}>
+              {reader ? <Verdict rating={reader} /> : '-'}
+            </td>
+          );
+        })}
+      </tr>
+    ));
   return (
     <article className="custody-report">
       <Palette>
         <header>
-          <h2>Who could read {Subject.Label}?</h2>
+          <h2>Can they read your data without you?</h2>
           <p>
-            {capitalize(Subject.About)}. <code>{Subject.Name}</code>
+            Account {account} at {location.host}, as of <Time value={time} />. Confidential.
           </p>
-          <p>
-            Account {account} at {location.host}, as of <Time value={described.Time} />
-          </p>
+          <p>{setUpWords(comparison.SetUp)}</p>
         </header>
-        {described.Supposed.length > 0 && <Supposed all={described.Supposed} />}
-        {described.Warnings.length > 0 && <Warnings all={described.Warnings} />}
-        <ReaderTable readers={Readers} />
-        {actors.map((actor) => (
-          <Path
-            key={actor}
-            who={actor}
-            isOwner={Readers.some(({ Actor, Group }) => Actor === actor && Group === 'owner')}
-          />
-        ))}
-        {[['What the answers rest on', described.Notes] as const, ...basisOf(described)].map(
-          ([title, all]) => (
-            <section key={title}>
-              <h3>{title}</h3>
-              <Sentences all={all} />
-            </section>
-          ),
+        {warnings.length > 0 && <Warnings all={warnings} />}
+        <section>
+          <WayTable comparison={comparison} />
+          <strong>{comparison.Conclusion}</strong>
+        </section>
+        {subjects.length > 0 && (
+          <div>
+            <h3>Your keys and data</h3>
+            <table className="ways">
+              <thead>
+                <tr>
+                  <th scope="col">
+                    <strong>Name</strong>
+                  </th>
+                  {parties.map(({ Actor, Name }) => (
+                    <th key={Actor} scope="col">
+                      <strong>{Name}</strong>
+                    </th>
+                  ))}
+                </tr>
+              </thead>
+              <tbody>{[...alike].flatMap(row)}</tbody>
+            </table>
+          </div>
         )}
+        {omitted.length > 0 && (
+          <section>
+            <h3>Not judged</h3>
+            <Sentences all={omitted} />
+          </section>
+        )}
+        {findings.map(({ Title, Text, Actor, Subjects }, index) => {
+          const names = Subjects.map((name) => labels.get(name) ?? name);
+          return (
+            <section key={Title + Text}>
+              <h3>
+                Finding {index + 1}: {Title}
+              </h3>
+              <p>
+                {capitalize(Text)} {namesOf(names)}.
+              </p>
+              {index < MAX_EXPLAINED && (
+                <Explained who={Actor} subject={Subjects[0] ?? ''} label={names[0] ?? ''} />
+              )}
+            </section>
+          );
+        })}
+        <section>
+          <h3>What the answers mean and assume</h3>
+          <Assumptions more={comparison.Supposed} />
+        </section>
       </Palette>
     </article>
   );
 }
 
-const ReaderTable = ({ readers }: { readonly readers: readonly Reader[] }) => (
-  <table>
-    <thead>
-      <tr>
-        <th scope="col">Who</th>
-        <th scope="col">Can read it</th>
-        <th scope="col">Who would notice</th>
-      </tr>
-    </thead>
-    {Object.keys(groups).map((group) => (
-      <tbody key={group}>
-        {readers
-          .filter(({ Group }) => Group === group)
-          .map((reader) => (
-            <tr key={reader.Actor}>
-              <th scope="row">{reader.Name}</th>
-              <td>
-                <Verdict ability={reader.Ability} tone={toneOf(reader)}>
-                  {reader.Answer}
-                </Verdict>
-              </td>
-              <td>{capitalize(reader.Noticed)}</td>
-            </tr>
-          ))}
-      </tbody>
-    ))}
-  </table>
+const Explained = ({ who, subject, label }: Readonly<Record<'who' | 'subject' | 'label', string>>) => (
+  <Loaded query={useCustody('AskCustody', { Who: who, Subject: subject })}>
+    {(answer) => <AnswerPanel answer={answer} about={label} />}
+  </Loaded>
 );
-
-function Path({ who, isOwner }: { readonly who: string; readonly isOwner: boolean }) {
-  const [question] = useQuestion();
-  const asked = useCustody('AskCustody', { ...inputOf(question), Who: who, WithDiagrams: true });
-  return (
-    <Loaded query={asked}>
-      {(answer) => (
-        <section>
-          <Headline answer={answer} isOwner={isOwner} />
-          {answer.Diagrams?.slice(0, 1).map((diagram) => (
-            <div key={diagram.Question}>
-              <PathDiagram
-                medium="paper"
-                diagram={diagram}
-                tone={isOwner ? 'own' : verdicts[diagram.Ability].tone}
-              />
-              <Steps diagram={diagram} withBasis />
-            </div>
-          ))}
-          <h3>What stops it</h3>
-          <Advice answer={answer} />
-          <div className="small">
-            <Sentences all={answer.Notes} />
-          </div>
-        </section>
-      )}
-    </Loaded>
-  );
-}

@@ -1,19 +1,17 @@
-/** Who could read it. Other pages link to `/custody?subject=NAME`. */
+/** The account's keys and data. Other pages link to `/custody?subject=NAME`. */
 import { Route, Routes } from 'react-router';
 import { NotFound } from '../components/not-found.tsx';
 import { useQuestion } from './question.ts';
 import { ReportPage } from './report.tsx';
 import { SubjectPage } from './subject.tsx';
 import { SubjectsPage } from './subjects.tsx';
-import { WaysPage } from './ways.tsx';
 
 export default function CustodyRoutes() {
   const [{ subject }] = useQuestion();
   return (
     <Routes>
       <Route index element={subject === '' ? <SubjectsPage /> : <SubjectPage />} />
-      <Route path="report" element={subject === '' ? <SubjectsPage /> : <ReportPage />} />
-      <Route path="ways" element={<WaysPage />} />
+      <Route path="report" element={<ReportPage />} />
       <Route path="*" element={<NotFound />} />
     </Routes>
   );

@@ -11,23 +11,15 @@ import { hasCode } from '../api/error.ts';
 import type { DescribeCustodyResponse } from '../api/lockholm.ts';
 import { CodeBlock } from '../components/code.tsx';
 import { ErrorAlert } from '../components/error-alert.tsx';
-import { Link, LinkButton } from '../components/link.tsx';
+import { Link } from '../components/link.tsx';
 import { Loaded } from '../components/loaded.tsx';
 import { Page } from '../components/page.tsx';
-import { Answer, Headline } from './answer.tsx';
+import { AnswerPanel, Proof } from './answer.tsx';
 import { useCustody } from './queries.ts';
-import {
-  allChanges,
-  changes,
-  custodyPath,
-  inputOf,
-  parents,
-  type Question,
-  useQuestion,
-} from './question.ts';
+import { allChanges, changes, inputOf, parents, type Question, useQuestion } from './question.ts';
 import { Readers } from './readers.tsx';
 import { AskForm } from './subjects.tsx';
-import { capitalize, Palette, Sentences, Warnings } from './verdict.tsx';
+import { Assumptions, capitalize, Palette, Sentences, toneOf, Warnings } from './verdict.tsx';
 
 export function SubjectPage() {
   const [question] = useQuestion();
@@ -37,16 +29,9 @@ export function SubjectPage() {
   if (emptyBucket !== undefined) return <EmptyBucketPage bucket={emptyBucket} />;
   return (
     <Page
-      title={`Who could read ${subject?.Label ?? question.subject}?`}
+      title={`Can they read ${subject?.Label ?? question.subject} without you?`}
       description={subject && capitalize(subject.About)}
       parents={parents}
-      actions={
-        subject && (
-          <LinkButton to={custodyPath(question, '/report')} iconName="file">
-            Printable report
-          </LinkButton>
-        )
-      }
     >
       <Loaded query={today}>{(described) => <Explorer today={described} />}</Loaded>
       {hasCode(today.error, 'ValidationException') && <AskForm key={question.subject} />}
@@ -56,7 +41,7 @@ export function SubjectPage() {
 
 /** The server refuses this question, but it is the first one that the creator of a bucket asks. */
 const EmptyBucketPage = ({ bucket }: { readonly bucket: string }) => (
-  <Page title={`Who could read s3://${bucket}?`} parents={parents}>
+  <Page title={`Can they read s3://${bucket} without you?`} parents={parents}>
     <Alert header="This bucket is empty">
       The answer depends on the keys of its objects. Upload one, or ask about the default key that{' '}
       <Link to={`/buckets/${bucket}`} variant="primary">
@@ -69,12 +54,14 @@ const EmptyBucketPage = ({ bucket }: { readonly bucket: string }) => (
 
 function Explorer({ today }: { readonly today: DescribeCustodyResponse }) {
   const [question, change] = useQuestion();
-  const { who, supposed } = question;
+  const { supposed } = question;
+  const who = question.who || (today.Readers[0]?.Actor ?? 'strangers');
   const asked = useCustody('AskCustody', { ...inputOf(question), Who: who, WithDiagrams: true });
   const described = useCustody('DescribeCustody', inputOf(question));
   const headline = useRef<HTMLDivElement>(null);
   const { Readers: readers } = described.data ?? today;
-  const isOwner = readers.some(({ Actor, Group }) => Actor === who && Group === 'owner');
+  const reader = readers.find(({ Actor }) => Actor === who);
+  const yours = reader?.Group === 'yours' && { tone: toneOf(reader) };
   function choose(next: string): void {
     change({ who: next });
     headline.current?.scrollIntoView({ block: 'nearest' });
@@ -114,9 +101,11 @@ function Explorer({ today }: { readonly today: DescribeCustodyResponse }) {
       <Container>
         <div className="answer">
           <div ref={headline} className="announcement" aria-live="polite">
-            <Loaded query={asked}>{(answer) => <Headline answer={answer} isOwner={isOwner} />}</Loaded>
+            <Loaded query={asked}>
+              {(answer) => <AnswerPanel answer={answer} about={reader?.Name ?? 'The answer'} {...yours} />}
+            </Loaded>
           </div>
-          {asked.data && <Answer key={JSON.stringify(question)} answer={asked.data} isOwner={isOwner} />}
+          {asked.data && <Proof key={JSON.stringify(question)} answer={asked.data} {...yours} />}
         </div>
       </Container>
       <Container header={<Header>What the answers rest on</Header>}>
@@ -126,19 +115,22 @@ function Explorer({ today }: { readonly today: DescribeCustodyResponse }) {
             <Sentences all={all} />
           </ExpandableSection>
         ))}
+        <ExpandableSection headerText="What the answers assume">
+          <Assumptions more={[]} />
+        </ExpandableSection>
         <ExpandableSection headerText="Equivalent command">
-          <CodeBlock name="command">{commandOf(question)}</CodeBlock>
+          <CodeBlock name="command">{commandOf({ ...question, who })}</CodeBlock>
         </ExpandableSection>
       </Container>
     </Palette>
   );
 }
 
-export const Supposed = ({ all }: { readonly all: readonly string[] }) => (
-  <Alert header="Hypothetical: nothing has been changed">{all.join(' ')}</Alert>
+const Supposed = ({ all }: { readonly all: readonly string[] }) => (
+  <Alert header="What if: nothing has been changed">{all.join(' ')}</Alert>
 );
 
-export const basisOf = ({ Exposures, Declared }: DescribeCustodyResponse) =>
+const basisOf = ({ Exposures, Declared }: DescribeCustodyResponse) =>
   Object.entries({
     'Who could have copied the key': Exposures,
     'What the operator has declared': Declared,

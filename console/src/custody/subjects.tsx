@@ -1,48 +1,67 @@
-/** The subjects that one can ask about. */
+/** The account's keys and data: the findings, and the answers of the main parties for each. */
+import Alert from '@cloudscape-design/components/alert';
 import Button from '@cloudscape-design/components/button';
+import Container from '@cloudscape-design/components/container';
 import FormField from '@cloudscape-design/components/form-field';
+import Header from '@cloudscape-design/components/header';
 import Input from '@cloudscape-design/components/input';
+import StatusIndicator from '@cloudscape-design/components/status-indicator';
 import { useMemo, useState } from 'react';
-import type { CustodySubject, ListCustodyFindingsResponse } from '../api/lockholm.ts';
+import { partyGroupValues } from '../../../src/core/shapes/lockholm.ts';
+import type { CustodySubject, ListCustodyFindingsResponse, Reader } from '../api/lockholm.ts';
 import type { List } from '../api/queries.ts';
 import { Link, LinkButton } from '../components/link.tsx';
 import { Page } from '../components/page.tsx';
 import { type Column, ResourceTable } from '../components/resource-table.tsx';
+import { FindingItem, FirstStep, mergeFindings } from './findings.tsx';
 import { useFindingPages } from './queries.ts';
 import { custodyPath, useQuestion } from './question.ts';
-import { capitalize, Palette, Verdict, verdicts } from './verdict.tsx';
+import { capitalize, Palette, Sentences, Verdict, Warnings } from './verdict.tsx';
 
-const columns: readonly Column<CustodySubject>[] = [
+const MAX_OMITTED = 20;
+
+/** Joins the pages of the account's subjects and findings. */
+export function useAccount(pages: List<ListCustodyFindingsResponse>) {
+  return useMemo(() => {
+    const subjects = pages.items.flatMap(({ Subjects }) => Subjects);
+    const readers = new Map(subjects.flatMap(({ Readers }) => Readers).map((each) => [each.Actor, each]));
+    const rank = ({ Group }: Reader) => partyGroupValues.indexOf(Group);
+    return {
+      subjects,
+      parties: [...readers.values()].sort((a, b) => rank(a) - rank(b)),
+      labels: new Map(subjects.map(({ Name, Label }) => [Name, Label])),
+      findings: mergeFindings(pages.items),
+      warnings: pages.items.flatMap(({ Warnings }) => Warnings),
+      omitted: pages.items.flatMap(({ Omitted }) => Omitted.map(({ Name, Reason }) => `${Name}: ${Reason}`)),
+    };
+  }, [pages.items]);
+}
+
+export const readerOf = ({ Readers }: CustodySubject, who: string) =>
+  Readers.find(({ Actor }) => Actor === who);
+
+const columnsOf = (parties: readonly Reader[]): readonly Column<CustodySubject>[] => [
   {
     header: 'Name',
-    value: ({ Label, Name }) => `${Label} ${Name}`,
-    cell: ({ Label, Name }) => <Link to={custodyPath({ subject: Name })}>{Label}</Link>,
+    value: ({ Label, Name, About }) => `${Label} ${Name} ${About}`,
+    cell: ({ Label, Name, About }) => (
+      <>
+        <Link to={custodyPath({ subject: Name })}>{Label}</Link>
+        <span className="about small">{capitalize(About)}</span>
+      </>
+    ),
   },
-  {
-    header: 'The operator',
-    value: ({ Ability }) => verdicts[Ability].words,
-    cell: ({ Ability }) => <Verdict ability={Ability} />,
-  },
-  {
-    header: 'Kind',
-    value: ({ About }) => About,
-    cell: ({ About }) => <span className="about">{capitalize(About)}</span>,
-  },
+  ...parties.map(
+    ({ Actor, Name }): Column<CustodySubject> => ({
+      header: Name,
+      value: (subject) => readerOf(subject, Actor)?.Answer ?? '',
+      cell(subject) {
+        const reader = readerOf(subject, Actor);
+        return reader ? <Verdict rating={reader} /> : '-';
+      },
+    }),
+  ),
 ];
-
-export function SubjectTable({ pages }: { readonly pages: List<ListCustodyFindingsResponse> }) {
-  const items = useMemo(() => pages.items.flatMap(({ Subjects }) => Subjects), [pages.items]);
-  return (
-    <ResourceTable
-      title="Keys and data"
-      description="Of all Regions."
-      list={{ ...pages, items, isPending: items.length === 0 && pages.isFetching }}
-      idOf={({ Name }) => Name}
-      columns={columns}
-      empty="This account has no keys, and no stored data."
-    />
-  );
-}
 
 export function AskForm() {
   const [{ subject }, change] = useQuestion();
@@ -66,15 +85,56 @@ export function AskForm() {
 }
 
 export function SubjectsPage() {
+  const pages = useFindingPages();
+  const { subjects, parties, labels, findings, warnings, omitted } = useAccount(pages);
+  const columns = useMemo(() => columnsOf(parties), [parties]);
+  const isComplete = !pages.isPending && pages.loadMore === undefined;
+  const [first, ...others] = findings;
   return (
     <Page
-      title="Who could read it"
-      description="Choose a key, a bucket or a volume to see who could read it, how, and what would stop them."
-      actions={<LinkButton to="/custody/ways">Compare the ways to encrypt</LinkButton>}
+      title="Your keys and data"
+      description="Can they read it without you? Choose a key, a bucket or a volume to see how, and the next step."
+      actions={
+        <LinkButton to="/custody/report" iconName="file">
+          Printable report
+        </LinkButton>
+      }
     >
       <Palette>
+        {!isComplete && !pages.error && (
+          <StatusIndicator type="loading">Still judging. There may be more serious findings.</StatusIndicator>
+        )}
+        {warnings.length > 0 && <Warnings all={warnings} />}
+        {omitted.length > 0 && (
+          <Alert type="warning" header={`Not judged, and not counted below: ${omitted.length}`}>
+            <Sentences all={omitted.slice(0, MAX_OMITTED)} />
+          </Alert>
+        )}
+        {first && isComplete && <FirstStep finding={first} others={others} />}
+        <ResourceTable
+          title="Keys and data"
+          description="Of all Regions."
+          list={{ ...pages, items: subjects, isPending: subjects.length === 0 && pages.isFetching }}
+          idOf={({ Name }) => Name}
+          columns={columns}
+          empty="This account has no keys, and no stored data."
+        />
+        {first && (
+          <Container
+            header={
+              <Header counter={`(${findings.length})`} description="The most serious first.">
+                Findings
+              </Header>
+            }
+          >
+            <ol className="findings">
+              {findings.map((finding) => (
+                <FindingItem key={finding.Title + finding.Text} finding={finding} labels={labels} />
+              ))}
+            </ol>
+          </Container>
+        )}
         <AskForm />
-        <SubjectTable pages={useFindingPages()} />
       </Palette>
     </Page>
   );

@@ -3,22 +3,22 @@ import Alert from '@cloudscape-design/components/alert';
 import Icon, { type IconProps } from '@cloudscape-design/components/icon';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import type { ReactNode } from 'react';
-import type { Ability, Reader } from '../api/lockholm.ts';
+import { assumptions, levelStyles, levels, levelWords } from '../../../src/custody/levels.ts';
+import type { Level, Rating, Reader } from '../api/lockholm.ts';
 import './custody.css';
 
-export type Tone = 'open' | 'part' | 'shut' | 'own';
+/** A class with colours. Access by your own side is no danger, so it has none of the levels' colours. */
+export type Tone = Level | 'yours';
 
-/** `not known` has the colour of `yes`, because an unknown party may have the key. */
-export const verdicts: Readonly<Record<Ability, { tone: Tone; icon: IconProps.Name; words: string }>> = {
-  yes: { tone: 'open', icon: 'unlocked', words: 'Can read' },
-  'after restart': { tone: 'part', icon: 'status-pending', words: 'After a restart' },
-  'not known': { tone: 'open', icon: 'support', words: 'Not known' },
-  'with others': { tone: 'part', icon: 'group', words: 'Only with others' },
-  no: { tone: 'shut', icon: 'lock-private', words: 'Cannot read' },
+export const icons: Readonly<Record<Level, IconProps.Name>> = {
+  'for-ever': 'key',
+  'for-now': 'unlocked',
+  'not-known': 'support',
+  'only-through': 'user-profile',
+  no: 'lock-private',
 };
 
-export const toneOf = ({ Group, Ability }: Reader): Tone =>
-  Group === 'owner' ? 'own' : verdicts[Ability].tone;
+export const toneOf = ({ Group, Level }: Reader): Tone => (Group === 'yours' ? 'yours' : Level);
 
 /** An ARN keeps its case. */
 export const capitalize = (text: string): string =>
@@ -32,16 +32,38 @@ export const Palette = ({ children }: { readonly children: ReactNode }) => (
 );
 
 interface VerdictProps {
-  readonly ability: Ability;
+  readonly rating: Pick<Rating, 'Level' | 'Answer'>;
   readonly tone?: Tone;
-  readonly children?: string;
 }
 
-export const Verdict = ({ ability, tone = verdicts[ability].tone, children }: VerdictProps) => (
+export const Verdict = ({ rating: { Level, Answer }, tone = Level }: VerdictProps) => (
   <span className={`verdict ${tone}`}>
-    <Icon name={verdicts[ability].icon} size="small" />
-    <span>{capitalize(children ?? verdicts[ability].words)}</span>
+    <Icon name={icons[Level]} size="small" />
+    <span>{Answer}</span>
   </span>
+);
+
+export const Legend = () => (
+  <div className="legend">
+    Worst
+    {levels.map((Level) => (
+      <span key={Level} className={`chip ${Level}`} title={levelStyles[Level].meaning}>
+        <Verdict rating={{ Level, Answer: levelWords(Level) }} />
+      </span>
+    ))}
+    best
+  </div>
+);
+
+/** Explains the levels, and lists what all answers assume. */
+export const Assumptions = ({ more }: { readonly more: readonly string[] }) => (
+  <Sentences
+    all={[
+      ...levels.map((level) => `${levelWords(level)}: ${levelStyles[level].meaning}`),
+      ...assumptions,
+      ...more,
+    ]}
+  />
 );
 
 export const Sentences = ({ all }: { readonly all: readonly string[] }) => (

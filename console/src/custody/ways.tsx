@@ -1,12 +1,10 @@
-/** The ways to encrypt, side by side. */
-import Box from '@cloudscape-design/components/box';
-import type { EncryptionWay } from '../api/lockholm.ts';
+/** The ways to encrypt against the main parties. Equal cells are merged, so ways that change nothing form one block. */
+import Popover from '@cloudscape-design/components/popover';
+import { rowSpanOf } from '../../../src/custody/merged-cells.ts';
+import type { CompareEncryptionResponse, EncryptionWay, WayId } from '../api/lockholm.ts';
 import { Link } from '../components/link.tsx';
-import { Loaded } from '../components/loaded.tsx';
-import { Page } from '../components/page.tsx';
-import { useCustody } from './queries.ts';
-import { isMain, parents } from './question.ts';
-import { Palette, Sentences, Verdict, verdicts, Warnings } from './verdict.tsx';
+import { StepList } from './answer.tsx';
+import { Verdict } from './verdict.tsx';
 import './ways.css';
 
 const dollars = new Intl.NumberFormat('en', {
@@ -15,89 +13,114 @@ const dollars = new Intl.NumberFormat('en', {
   trailingZeroDisplay: 'stripIfInteger',
 });
 
-/** The page on which a way begins, by its id. The others begin with a command. */
-const starts: Readonly<Record<string, string>> = {
+/** The page on which a way begins. The others begin with commands. */
+const starts: Readonly<Partial<Record<WayId, string>>> = {
   'default-key': '/buckets/_create',
   'customer-key': '/keys/create',
   'imported-key': '/keys/create?origin=EXTERNAL',
   'key-store': '/keys/stores',
 };
 
-export const WAYS = 'Each is judged with the facts of this server, as if you created such a key now.';
+/** The first row of a block, and its column. */
+export interface Cell {
+  readonly row: number;
+  readonly column: number;
+}
 
-export const WaysPage = () => (
-  <Page title="The ways to encrypt" description={WAYS} parents={parents}>
-    <Ways />
-  </Page>
-);
+interface WayTableProps {
+  readonly comparison: CompareEncryptionResponse;
+  /** Without it, the table is for paper and has no controls. */
+  readonly choice?: { readonly chosen: Cell; readonly choose: (cell: Cell) => void };
+}
 
-export const Ways = () => (
-  <Loaded query={useCustody('CompareEncryption', {})}>
-    {({ Ways: ways, Supposed, Warnings: warnings }) => (
-      <Palette>
-        {warnings.length > 0 && <Warnings all={warnings} />}
-        <WayTable ways={ways} />
-        <div className="small">
-          <Sentences all={Supposed} />
-        </div>
-      </Palette>
-    )}
-  </Loaded>
-);
-
-function WayTable({ ways }: { readonly ways: readonly EncryptionWay[] }) {
-  const columns = ways[0]?.Readers.filter(isMain) ?? [];
+export function WayTable({ comparison: { Parties, Ways }, choice }: WayTableProps) {
+  // A narrow window shows only the chosen party's column.
+  const look = (column: number) => (choice && column !== choice.chosen.column ? 'other' : '');
   return (
     <table className="ways" aria-label="The ways to encrypt">
       <thead>
         <tr>
-          <th scope="col">Way</th>
-          {columns.map(({ Actor, Name }) => (
-            <th key={Actor} scope="col">
-              {Name}
+          <th scope="col">
+            <strong>Way to encrypt</strong>
+            <Line text="for a new key" price="a month on AWS" />
+          </th>
+          {Parties.map(({ Actor, Name, Role }, column) => (
+            <th key={Actor} scope="col" className={look(column)}>
+              <strong>{Name}</strong>
+              <span className="small">{Role}</span>
             </th>
           ))}
-          <th scope="col">A month on AWS</th>
         </tr>
       </thead>
       <tbody>
-        {ways.map(({ Id, Name, Effort, Commands, Readers, MonthlyCents, Price }) => (
-          <tr key={Id}>
+        {Ways.map((way, row) => (
+          <tr key={way.Id}>
             <th scope="row">
-              <strong>
-                {starts[Id] ? (
-                  <Link to={starts[Id]} variant="primary" fontSize="inherit">
-                    {Name}
-                  </Link>
-                ) : (
-                  Name
-                )}
-              </strong>
-              <span>Effort: {Effort}</span>
-              {Commands.map((command) => (
-                <code key={command}>{command}</code>
-              ))}
+              <strong>{choice ? <WayStart way={way} /> : way.Name}</strong>
+              <Line text={way.About} price={dollars.format(way.MonthlyCents / 100)} />
             </th>
-            {columns.map(({ Actor, Name: who }) => {
-              const { Ability = 'not known', Answer = Ability } =
-                Readers.find((each) => each.Actor === Actor) ?? {};
+            {way.Ratings.map((rating, column) => {
+              const span = rowSpanOf(Ways, row, column);
+              const content = (
+                <>
+                  <Verdict rating={rating} />
+                  <span className="small">{rating.How}</span>
+                </>
+              );
+              const isChosen = choice?.chosen.row === row && choice.chosen.column === column;
               return (
-                <td key={Actor} className={verdicts[Ability].tone} data-label={who}>
-                  <Verdict ability={Ability}>{Answer}</Verdict>
-                </td>
+                span > 0 && (
+                  <td
+                    key={Parties[column]?.Actor}
+                    rowSpan={span}
+                    className={`${rating.Level} ${look(column)}`}
+                  >
+                    {choice ? (
+                      <button
+                        type="button"
+                        aria-pressed={isChosen}
+                        onClick={() => choice.choose({ row, column })}
+                      >
+                        {content}
+                      </button>
+                    ) : (
+                      content
+                    )}
+                  </td>
+                )
               );
             })}
-            <td data-label="A month on AWS">
-              <div>
-                <Box fontSize="heading-m" fontWeight="bold">
-                  {dollars.format(MonthlyCents / 100)}
-                </Box>
-                <span className="small">{Price}</span>
-              </div>
-            </td>
           </tr>
         ))}
       </tbody>
     </table>
+  );
+}
+
+const Line = ({ text, price }: { readonly text: string; readonly price: string }) => (
+  <span className="small line">
+    <span>{text}</span>
+    <span>{price}</span>
+  </span>
+);
+
+function WayStart({ way: { Id, Name, Steps } }: { readonly way: EncryptionWay }) {
+  const start = starts[Id];
+  return start ? (
+    <Link to={start} fontSize="inherit">
+      {Name}
+    </Link>
+  ) : (
+    <Popover
+      header={Name}
+      size="large"
+      triggerType="custom"
+      dismissAriaLabel="Close"
+      content={<StepList steps={Steps} />}
+    >
+      <button type="button" className="link">
+        {Name}
+      </button>
+    </Popover>
   );
 }

@@ -1,148 +1,163 @@
-/** The first page: the custody findings, or the ways to encrypt if the account is empty. */
+/** The first screen: which way to encrypt keeps whom out, and why. */
 import Alert from '@cloudscape-design/components/alert';
-import Container from '@cloudscape-design/components/container';
-import Header from '@cloudscape-design/components/header';
+import Button from '@cloudscape-design/components/button';
+import Select from '@cloudscape-design/components/select';
 import SpaceBetween from '@cloudscape-design/components/space-between';
-import StatusIndicator from '@cloudscape-design/components/status-indicator';
-import { useMemo } from 'react';
+import { useMutation } from '@tanstack/react-query';
+import { useRef, useState } from 'react';
+import { rowSpanOf } from '../../../src/custody/merged-cells.ts';
 import { isAccessDenied } from '../api/error.ts';
-import type { Ability, CustodySubject, ListCustodyFindingsResponse } from '../api/lockholm.ts';
-import type { List } from '../api/queries.ts';
+import { type CompareEncryptionResponse, lockholm, type SetUp } from '../api/lockholm.ts';
 import { ErrorAlert } from '../components/error-alert.tsx';
-import { LinkButton } from '../components/link.tsx';
+import { Link } from '../components/link.tsx';
+import { Loaded } from '../components/loaded.tsx';
 import { Page } from '../components/page.tsx';
-import { useFindingPages } from '../custody/queries.ts';
-import { SubjectTable } from '../custody/subjects.tsx';
-import { Palette, Sentences, Verdict, verdicts, Warnings } from '../custody/verdict.tsx';
-import { WAYS, Ways } from '../custody/ways.tsx';
-import { FindingItem, FirstStep, mergeFindings } from './findings.tsx';
+import { AnswerPanel, Proof } from '../custody/answer.tsx';
+import { useCustody } from '../custody/queries.ts';
+import { custodyPath } from '../custody/question.ts';
+import { SetUpSentence } from '../custody/set-up.tsx';
+import { Assumptions, Legend, Warnings } from '../custody/verdict.tsx';
+import { type Cell, WayTable } from '../custody/ways.tsx';
 import './home.css';
 
-const MAX_OMITTED = 20;
 const NOT_ALLOWED =
   'You are signed in, but may not see who could read this account’s data. Other pages need other permissions.';
 
 export default function HomePage() {
-  const pages = useFindingPages();
-  const isEmpty = pages.items.every(({ Subjects, Omitted }) => Subjects.length + Omitted.length === 0);
-  if (!isEmpty) return <Overview pages={pages} />;
-  if (pages.error || pages.isPending || pages.loadMore)
-    return (
-      <Page title="Home" description={isAccessDenied(pages.error) && NOT_ALLOWED}>
-        {pages.error ? (
-          <ErrorAlert error={pages.error} onRetry={pages.refresh} />
-        ) : (
-          <StatusIndicator type="loading">Judging your keys and data</StatusIndicator>
-        )}
-      </Page>
-    );
+  const declared = useCustody('CompareEncryption', {});
   return (
     <Page
-      title="Choose how to encrypt"
-      description={`This account has no keys or data yet. The ways to encrypt differ in who else could read. ${WAYS}`}
-      actions={
-        <SpaceBetween direction="horizontal" size="xs">
-          <LinkButton to="/buckets/_create">Create bucket</LinkButton>
-          <LinkButton variant="primary" to="/keys/create">
-            Create key
-          </LinkButton>
-        </SpaceBetween>
-      }
+      title="Can they read your data without you?"
+      description={isAccessDenied(declared.error) && NOT_ALLOWED}
     >
-      <Ways />
+      <Loaded query={declared}>
+        {(found) => <FirstScreen declared={found} reload={declared.refetch} />}
+      </Loaded>
     </Page>
   );
 }
 
-function Overview({ pages }: { readonly pages: List<ListCustodyFindingsResponse> }) {
-  const { subjects, findings, labels } = useMemo(() => {
-    const subjects = pages.items.flatMap(({ Subjects }) => Subjects);
-    const labels = new Map(subjects.map(({ Name, Label }) => [Name, Label]));
-    return { subjects, labels, findings: mergeFindings(pages.items) };
-  }, [pages.items]);
-  const warnings = pages.items.flatMap((page) => page.Warnings);
-  const omitted = pages.items.flatMap(({ Omitted }) =>
-    Omitted.map(({ Name, Reason }) => `${Name}: ${Reason}`),
-  );
-  const isComplete = pages.loadMore === undefined;
-  const [first, ...others] = findings;
+interface ScreenProps {
+  readonly declared: CompareEncryptionResponse;
+  readonly reload: () => Promise<unknown>;
+}
+
+function FirstScreen({ declared, reload }: ScreenProps) {
+  const [supposed, suppose] = useState<SetUp>();
+  const record = useMutation({
+    async mutationFn(Laws: readonly string[]) {
+      await lockholm.call('PutAccountLaw', { Laws });
+      await reload();
+      suppose(undefined);
+    },
+  });
+  const hasNewLaw = supposed !== undefined && supposed.YourLaws.join() !== declared.SetUp.YourLaws.join();
   return (
-    <Page title="Home" actions={<LinkButton to="/custody/ways">Compare the ways to encrypt</LinkButton>}>
-      <Palette>
-        {pages.error && <ErrorAlert error={pages.error} onRetry={pages.refresh} />}
-        {!isComplete && !pages.error && (
-          <StatusIndicator type="loading">Still judging. There may be more serious findings.</StatusIndicator>
-        )}
-        {warnings.length > 0 && <Warnings all={warnings} />}
-        {omitted.length > 0 && (
-          <Alert type="warning" header={`Not judged, and not counted below: ${omitted.length}`}>
-            <Sentences all={omitted.slice(0, MAX_OMITTED)} />
-          </Alert>
-        )}
-        {subjects.length > 0 && (
-          <Summary subjects={subjects} isComplete={isComplete && omitted.length === 0} />
-        )}
-        <div className="home-columns">
-          <Container
-            fitHeight
-            header={
-              <Header counter={`(${findings.length})`} description="The most serious first.">
-                Findings
-              </Header>
-            }
-          >
-            {first === undefined ? (
-              'Nothing stands out so far. That does not mean that only you can read your data: ask about each key below.'
-            ) : (
-              <ol className="findings">
-                {findings.map((finding) => (
-                  <FindingItem key={finding.Title + finding.Text} finding={finding} labels={labels} />
-                ))}
-              </ol>
-            )}
-          </Container>
-          {first && isComplete && <FirstStep finding={first} others={others} />}
-        </div>
-        <SubjectTable pages={pages} />
-      </Palette>
-    </Page>
+    <div className="custody first-screen">
+      <SetUpSentence setUp={supposed ?? declared.SetUp} onChange={suppose} />
+      {record.error && <ErrorAlert error={record.error} />}
+      {declared.Warnings.length > 0 && <Warnings all={declared.Warnings} />}
+      {supposed && (
+        <Alert
+          action={
+            <SpaceBetween direction="horizontal" size="xs">
+              {hasNewLaw && (
+                <Button loading={record.isPending} onClick={() => record.mutate(supposed.YourLaws)}>
+                  Record our law
+                </Button>
+              )}
+              <Button onClick={() => suppose(undefined)}>Reset</Button>
+            </SpaceBetween>
+          }
+        >
+          <strong>What if: nothing has been changed.</strong> You can record your own law. The operator
+          declares the rest.
+        </Alert>
+      )}
+      {supposed ? (
+        <Supposed key={JSON.stringify(supposed)} setUp={supposed} />
+      ) : (
+        <Comparison key={JSON.stringify(declared.SetUp)} comparison={declared} />
+      )}
+    </div>
   );
 }
 
-/** The share of subjects for each answer about the operator. */
-function Summary({
-  subjects,
-  isComplete,
+const Supposed = ({ setUp }: { readonly setUp: SetUp }) => (
+  <Loaded query={useCustody('CompareEncryption', { SetUp: setUp })}>
+    {(found) => <Comparison comparison={found} setUp={setUp} />}
+  </Loaded>
+);
+
+function Comparison({
+  comparison,
+  setUp,
 }: {
-  readonly subjects: readonly CustodySubject[];
-  readonly isComplete: boolean;
+  readonly comparison: CompareEncryptionResponse;
+  readonly setUp?: SetUp;
 }) {
-  const groups = Map.groupBy(subjects, ({ Ability }) => Ability);
-  const countOf = (ability: Ability) => groups.get(ability)?.length ?? 0;
-  const shares = (Object.keys(verdicts) as Ability[]).filter(countOf);
-  const [open, all] = [countOf('yes') + countOf('after restart'), subjects.length].map((count) =>
-    count.toLocaleString('en'),
-  );
-  const bound = isComplete && countOf('not known') === 0 ? '' : 'at least ';
+  const { Parties, Ways, Conclusion } = comparison;
+  const government = Parties.findIndex(({ Actor }) => Actor.startsWith('authority:'));
+  const [chosen, setChosen] = useState<Cell>({ row: 0, column: Math.max(government, 0) });
+  const [shown, show] = useState<'path' | 'assumptions'>();
+  const toggle = (part: typeof shown) => show(shown === part ? undefined : part);
+  const panel = useRef<HTMLDivElement>(null);
+  function choose(cell: Cell): void {
+    setChosen(cell);
+    panel.current?.scrollIntoView({ block: 'nearest' });
+  }
+  const { Actor: who = '', Name: name = '' } = Parties[chosen.column] ?? {};
+  const { Subject = '', Name: way = '' } = Ways[chosen.row] ?? {};
+  const below = rowSpanOf(Ways, chosen.row, chosen.column) - 1;
+  const others = below === 0 ? '' : ` and the ${below === 1 ? 'way' : `${below} ways`} below it`;
+  const asked = useCustody('AskCustody', { Who: who, Subject, SetUp: setUp, WithDiagrams: true });
+  const options = Parties.map(({ Name }, column) => ({ value: String(column), label: Name }));
   return (
-    <Container
-      header={
-        <Header>{`Whoever runs this server can read ${bound}${open} of your ${all} keys and stores of data without help.`}</Header>
-      }
-    >
-      <div className="shares" aria-hidden="true">
-        {shares.map((ability) => (
-          <span key={ability} className={verdicts[ability].tone} style={{ flexGrow: countOf(ability) }} />
-        ))}
+    <>
+      <p className="conclusion">{Conclusion}</p>
+      <div className="party-choice">
+        <Select
+          ariaLabel="Party"
+          inlineLabelText="Who"
+          options={options}
+          selectedOption={options[chosen.column] ?? null}
+          onChange={({ detail }) => setChosen({ row: 0, column: Number(detail.selectedOption.value) })}
+        />
       </div>
-      <SpaceBetween direction="horizontal" size="l">
-        {shares.map((ability) => (
-          <Verdict
-            key={ability}
-            ability={ability}
-          >{`${verdicts[ability].words}: ${countOf(ability).toLocaleString('en')}`}</Verdict>
-        ))}
-      </SpaceBetween>
-    </Container>
+      <WayTable comparison={comparison} choice={{ chosen, choose }} />
+      <div ref={panel} className="chosen" aria-live="polite">
+        <Loaded query={asked}>
+          {(answer) => (
+            <AnswerPanel
+              key={`${who} ${Subject}`}
+              answer={answer}
+              about={`${name}, with “${way}”${others}`}
+              action={
+                <Button variant="inline-link" ariaExpanded={shown === 'path'} onClick={() => toggle('path')}>
+                  {shown === 'path' ? 'Hide the path' : 'Show the path'}
+                </Button>
+              }
+            />
+          )}
+        </Loaded>
+      </div>
+      {shown === 'path' && asked.data && <Proof key={`${who} ${Subject}`} answer={asked.data} />}
+      <footer>
+        <Legend />
+        <Button
+          variant="inline-link"
+          ariaExpanded={shown === 'assumptions'}
+          onClick={() => toggle('assumptions')}
+        >
+          What the answers assume
+        </Button>
+        {setUp === undefined && (
+          <Link variant="primary" to={custodyPath({ subject: Subject, who })}>
+            More parties
+          </Link>
+        )}
+      </footer>
+      {shown === 'assumptions' && <Assumptions more={comparison.Supposed} />}
+    </>
   );
 }

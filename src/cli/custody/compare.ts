@@ -23,6 +23,7 @@ export function registerCompare(custody: Command): void {
       '',
       ...textTable(comparisonRows(found), width),
       '',
+      ...paragraph(found.Conclusion, width),
       ...paragraph(
         `For a path and the next step: lockholm custody ask WHO WAY. The ways are ${names}.`,
         width,
@@ -33,10 +34,7 @@ export function registerCompare(custody: Command): void {
 }
 
 /** Returns the cells of the comparison, with the header first. */
-export const comparisonRows = ({
-  Parties,
-  Ways,
-}: CompareEncryptionResponse): readonly (readonly string[])[] => [
+const comparisonRows = ({ Parties, Ways }: CompareEncryptionResponse): readonly (readonly string[])[] => [
   ['', 'Way to encrypt', ...Parties.map(({ Name }) => Name)],
   ...Ways.map(({ Name, Ratings }, index) => [
     String(index + 1),

@@ -141,6 +141,7 @@ export interface CompareEncryptionResponse {
   readonly Ways: readonly EncryptionWay[];
   readonly Supposed: readonly string[];
   readonly Warnings: readonly string[];
+  readonly Conclusion: string;
 }
 
 export type EventCategory = 'Management' | 'Data';
@@ -704,8 +705,15 @@ const encryptionWays: Shape = { type: 'list', member: encryptionWay };
 
 const compareEncryptionResponse: StructureShape = {
   type: 'structure',
-  members: { SetUp: setUp, Parties: comparedParties, Ways: encryptionWays, Supposed: texts, Warnings: texts },
-  required: ['SetUp', 'Parties', 'Ways', 'Supposed', 'Warnings'],
+  members: {
+    SetUp: setUp,
+    Parties: comparedParties,
+    Ways: encryptionWays,
+    Supposed: texts,
+    Warnings: texts,
+    Conclusion: text,
+  },
+  required: ['SetUp', 'Parties', 'Ways', 'Supposed', 'Warnings', 'Conclusion'],
 };
 
 export const eventCategoryValues = ['Management', 'Data'] as const;

@@ -92,6 +92,12 @@ export function nameOfActor(judged: Judged, actor: Actor): string {
     : partyWords(actor.id);
 }
 
+/** Returns the name of a party within a sentence. The placeholders for the provider's people are shown as one party. */
+export const memberName = (judged: Judged, party: string): string =>
+  partyWords(party) !== party && groupOfParty(judged, party) === 'provider'
+    ? 'the provider'
+    : partyWords(party);
+
 /** Returns the name of an actor in a table. A declared party also gets its role. */
 export const labelOfActor = (judged: Judged, actor: Actor): string =>
   actor.kind === 'provider' || actor.kind === 'authority' ? nameOfActor(judged, actor) : actorWords(actor);

@@ -52,10 +52,13 @@ export function pathPhrase(judged: Judged, proof: Step, calls: readonly AccessPa
       return `take the key from ${placeWords(place)}, and open it with ${secretWords(judged, wrapping, place)}`;
     case rules.wrappingRevealsMaterial:
       return `export the key through ${where}, with ${secretWords(judged, credential)}`;
-    case rules.credentialAllowsUse:
-      return credential?.rule === rules.memoryRevealsSecret
-        ? `use the key through ${processWords(judged, factOf(credential, 'mem')?.process ?? process)}`
-        : `use the key through ${where}, with ${secretWords(judged, credential)}`;
+    case rules.credentialAllowsUse: {
+      // A credential is named only if it was found in a file, because moving that file ends the path.
+      if (credential && factOf(credential, 'stored'))
+        return `use the key through ${where}, with ${secretWords(judged, credential)}`;
+      const entered = credential && factOf(credential, 'mem');
+      return `use the key through ${processWords(judged, entered?.process ?? process)}`;
+    }
     case rules.processAllowsUse:
       return `use the key inside ${where}`;
     case rules.approvalAllowsUse:

@@ -1,14 +1,14 @@
 /** The short form of an answer, for a cell of a table: the level in words, and a second line that says how. */
 
 import { type Actor, actorsOf } from '../actors.ts';
-import type { Need, Way } from '../answers.ts';
+import type { Way } from '../answers.ts';
 import { isApprovable, OBJECT_BUCKET, UNENCRYPTED } from '../collect/names.ts';
 import { questions } from '../judge.ts';
 import { compareLevels, levelWords } from '../levels.ts';
 import { capitalize, joinWords, namesOf, partyWords } from '../report/party-names.ts';
 import type { RatedParty, Rating } from '../report/report.ts';
 import type { Ladder, Standing } from './ladder.ts';
-import { groupOfActor, labelOfActor, mainParties, roleOfActor } from './main-parties.ts';
+import { groupOfActor, labelOfActor, mainParties, memberName, roleOfActor } from './main-parties.ts';
 
 export const ratingOf = (standing: Standing): Rating => ({
   level: standing.level,
@@ -84,16 +84,17 @@ export function whomWords(standing: Standing): string {
   return `${named.length > MAX_WHOM_LENGTH ? 'others' : named}${you}`;
 }
 
-function helpersOf({ judged: { world } }: Standing, { needs, approvals }: Way): readonly string[] {
-  const signers = world.each('share').flatMap(({ party, secret }) => (isApprovable(secret) ? party : []));
+function helpersOf({ judged, actor }: Standing, { needs, approvals }: Way): readonly string[] {
+  const signers = judged.world
+    .each('share')
+    .flatMap(({ party, secret }) => (isApprovable(secret) ? party : []));
   const count = needs.reduce((sum, need) => sum + need.count, 0);
-  const areCustodians = approvals || needs.every(({ of }) => of.every((party) => signers.includes(party)));
-  return areCustodians ? [count === 1 ? 'a custodian' : `${count} custodians`] : needs.map(needWords);
-}
-
-function needWords({ letter, count, of }: Need): string {
-  if (of.length > 1) return `${count} of ${namesOf(of.map(partyWords))}`;
-  const [party = ''] = of;
-  // The placeholders for the people who run the server are shown as one party.
-  return letter === 'O' && partyWords(party) !== party ? 'the operator' : partyWords(party);
+  if (approvals || needs.every(({ of }) => of.every((party) => signers.includes(party))))
+    return [count === 1 ? 'a custodian' : `${count} custodians`];
+  // An outsider needs "the provider". One of the provider's own people needs a certain colleague.
+  const isOutside = groupOfActor(judged, actor) !== 'provider';
+  return needs.map(({ count: some, of }) => {
+    const names = new Set(of.map((party) => (isOutside ? memberName(judged, party) : partyWords(party))));
+    return names.size > 1 ? `${some} of ${namesOf([...names])}` : [...names].join();
+  });
 }

@@ -118,7 +118,7 @@ const leaveToOperator = (remedy: Remedy): Remedy => ({
 });
 
 const moveCredentials: Remedy = {
-  what: 'move the credentials file out of the data folder',
+  what: 'move the credentials file off the disk',
   steps: ['mv DATA_FOLDER/credentials REMOVABLE_DISK/'],
   changeFacts: without(
     (fact) => fact.fact === 'stored' && fact.under === CLEAR && fact.secret.startsWith(credentialName('')),

@@ -22,9 +22,7 @@ export function keepSealOffDisk(machine: Machine) {
     `Move the seal${rotated === undefined ? '' : ' and any earlier ones'} to another disk, and restart the server with --seal and its path.`,
   ];
   return {
-    what: leftoverSteps
-      ? 'leave no earlier seal on the machine'
-      : 'keep the seal on another disk than the data',
+    what: leftoverSteps ? 'leave no earlier seal on the machine' : 'move the seal to another disk',
     steps: machine.nodes ? [...steps, ON_EVERY_NODE] : steps,
     changeFacts: sealOnOtherDisk,
   };

@@ -11,7 +11,7 @@ import { ONLY_IN_LOG } from '../report/checkpoint.ts';
 import { capitalize, namesOf, partyWords } from '../report/party-names.ts';
 import { ruleNumbers as rules } from '../rules/clause.ts';
 import { pathOf, type Standing } from './ladder.ts';
-import { groupOfActor, groupOfParty, nameOfActor } from './main-parties.ts';
+import { groupOfActor, groupOfParty, memberName, nameOfActor } from './main-parties.ts';
 import {
   allSteps,
   decidingStep,
@@ -36,14 +36,15 @@ export function pathSentence(standing: Standing, calls: readonly AccessPath[]): 
   if (path === undefined || (through === 'reconnect' && !isYes(levelOf(cells))))
     return `${name} cannot read it now, but that may change when you reconnect the key.`;
   const can = `${agentWords(judged, actor, path.step)} ${pathPhrase(judged, path.step, calls)}`;
-  if (through === 'reconnect') return `Once you reconnect the key, ${can}.`;
+  if (through === 'reconnect') return `Once you reconnect the key, ${can.replace('use the key', 'use it')}.`;
   if (level === 'only-through') {
     const place = standing.ways.find(({ brings }) => brings === 'locked copy')?.place;
     return place === undefined
       ? `${capitalize(can)}, but not without ${whomWords(standing)}.`
       : `${name} can get a locked copy of the key from ${placeWords(place)}, but cannot open it alone.`;
   }
-  const isThroughServer = decidingStep(path.step).rule === rules.credentialAllowsUse;
+  const isThroughServer =
+    decidingStep(path.step).rule === rules.credentialAllowsUse && can.endsWith(' server');
   return level === 'for-now' && isThroughServer && isInYourHsms(judged)
     ? `The key stays in your HSMs, but ${can.replace('use the key', 'use it')}, until you disconnect them.`
     : `${capitalize(can)}.`;
@@ -60,13 +61,8 @@ function agentWords(judged: Judged, actor: Actor, proof: Step): string {
   return `${['provider', 'strangers', 'thief'].includes(actor.kind) ? memberWords(judged, members) : name} can`;
 }
 
-/** The placeholders for the provider's people are shown as one party. */
-function memberWords(judged: Judged, members: readonly string[]): string {
-  const isUnnamed = (party: string) =>
-    partyWords(party) !== party && groupOfParty(judged, party) === 'provider';
-  const names = members.map((party) => (isUnnamed(party) ? 'the provider' : partyWords(party)));
-  return namesOf([...new Set(names)], MAX_NAMES);
-}
+const memberWords = (judged: Judged, members: readonly string[]): string =>
+  namesOf([...new Set(members.map((party) => memberName(judged, party)))], MAX_NAMES);
 
 function reasonForNo(standing: Standing, name: string): string {
   const { judged, actor } = standing;

@@ -17,7 +17,7 @@ import { type Html, html } from './escape.ts';
 import { ratingCell } from './subject.ts';
 
 /** Renders the ways to encrypt, with equal cells merged. */
-export function comparison({ Parties, Ways }: CompareEncryptionResponse): Html {
+export function comparison({ Parties, Ways, Conclusion }: CompareEncryptionResponse): Html {
   const rows = Ways.map(({ Name, About, Ratings }, row) => {
     const cells = Ratings.flatMap(({ Level, Answer, How }, column) => {
       const span = rowSpanOf(Ways, row, column);
@@ -26,7 +26,7 @@ export function comparison({ Parties, Ways }: CompareEncryptionResponse): Html {
     return html`<tr><th scope="row">${Name}<br><span class="soft">${About}</span></th>${cells}</tr>\n`;
   });
   return html`<div class="wide"><table><thead><tr><th scope="col">Way to encrypt</th>${Parties.map(({ Name, Role }) => html`<th scope="col">${Name}<br><span class="note">${Role}</span></th>`)}</tr></thead><tbody>
-${rows}</tbody></table></div>`;
+${rows}</tbody></table></div><p>${Conclusion}</p>`;
 }
 
 /** Renders the overview, or nothing for fewer than two subjects. `idOf` returns the anchor of a subject's section. */

@@ -141,7 +141,7 @@ export class Reporter {
   async describe(name: string) {
     const present = await Collector.open(this.#parts);
     const parts = { ...this.#buildParts(present), now: this.#parts.now(), objects: undefined };
-    const real = await findWithHistory(this.#parts, name);
+    const real = await this.#findOrWay(name);
     const subject = await subjectReport(real, parts);
     const found = this.#suppose(real);
     const collected = await this.#collecting(present)(found);
@@ -306,12 +306,17 @@ export class Reporter {
     return whoCan(this.#parts, action, name);
   }
 
-  async #openQuestion(actorName: string, name: string) {
-    const collector = await Collector.open(this.#parts);
+  /** A way stands for a new key. For the operator, it is a key of the first account. */
+  async #findOrWay(name: string): Promise<FoundSubject> {
     const { viewer = FIRST_ACCOUNT, now } = this.#parts;
     const way = wayNamed(name);
+    return way ? waySubject(way, viewer, now()) : findWithHistory(this.#parts, name);
+  }
+
+  async #openQuestion(actorName: string, name: string) {
+    const collector = await Collector.open(this.#parts);
     const found = {
-      ...this.#suppose(way ? waySubject(way, viewer, now()) : await findWithHistory(this.#parts, name)),
+      ...this.#suppose(await this.#findOrWay(name)),
       caller: await findCaller(this.#parts, actorName),
     };
     return { collector, found, who: collector.callers.askedParty(found) ?? actorName };

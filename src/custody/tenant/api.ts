@@ -12,6 +12,8 @@ import type { SubjectReport } from '../report/report.ts';
 import { Reporter } from '../report/reporter.ts';
 import { aboutWords, assumedWords, exposureLines, shortName } from '../report/words.ts';
 
+import { wayNamed, ways } from '../ways.ts';
+
 /** `sources` MUST be the view of `account`. */
 export function tenantApi(sources: ReporterParts, account: AccountId): CustodyApi {
   const reporter = new Reporter(sources);
@@ -54,11 +56,12 @@ export function tenantApi(sources: ReporterParts, account: AccountId): CustodyAp
 }
 
 function summaryOf(subject: SubjectReport): CustodySubject {
+  const way = wayNamed(subject.name);
   return {
     Name: subject.name,
     Label: shortName(subject),
     Kind: subject.kind,
-    About: aboutWords(subject).join(', '),
+    About: way ? ways[way].name : aboutWords(subject).join(', '),
     Readers: subject.answers.filter(({ isMain }) => isMain).map(toReader),
   };
 }

@@ -77,7 +77,7 @@ async function showArchive({ tenant, file }: Parts, tar: Uint8Array): Promise<vo
     .split('\n')
     .map((text) => JSON.parse(text));
   for (const arrangement of tenant.arrangements) {
-    const { content, statement } = manifest.find(({ name }) => name.endsWith(`/${arrangement.object}`));
+    const { content } = manifest.find(({ name }) => name.endsWith(`/${arrangement.object}`));
     assert.equal(content === undefined, arrangement === tenant.inStore, arrangement.way);
     if (content) assertSameFile(read(content.path), file);
   }

@@ -1,15 +1,16 @@
-import Box from '@cloudscape-design/components/box';
 import Button from '@cloudscape-design/components/button';
 import Container from '@cloudscape-design/components/container';
 import Header from '@cloudscape-design/components/header';
 import { Fragment, useState } from 'react';
 import type { Finding, ListCustodyFindingsResponse } from '../api/lockholm.ts';
-import { Link, LinkButton } from '../components/link.tsx';
+import { Link } from '../components/link.tsx';
 import { Loaded } from '../components/loaded.tsx';
-import { Advice } from '../custody/answer.tsx';
-import { useCustody } from '../custody/queries.ts';
-import { custodyPath } from '../custody/question.ts';
-import { capitalize } from '../custody/verdict.tsx';
+import { AnswerPanel } from './answer.tsx';
+import { useCustody } from './queries.ts';
+import { custodyPath } from './question.ts';
+import { capitalize } from './verdict.tsx';
+
+import './findings.css';
 
 const FIRST_NAMES = 3;
 const MORE_NAMES = 100;
@@ -74,18 +75,18 @@ export function FirstStep({
   const [next, ...rest] = others.filter((other) => other.Title !== Title);
   if (next && asked.data?.Steps.length === 0) return <FirstStep finding={next} others={rest} />;
   return (
-    <Container fitHeight header={<Header description={Title}>What to do first</Header>}>
+    <Container header={<Header>What to do first</Header>}>
       <Loaded query={asked}>
         {(answer) => (
-          <>
-            <Box fontWeight="bold">{answer.Answer}</Box>
-            <Advice answer={answer} />
-            <Box margin={{ top: 's' }}>
-              <LinkButton variant="primary" to={custodyPath({ subject, who: Actor })}>
+          <AnswerPanel
+            answer={answer}
+            about={Title}
+            action={
+              <Link variant="primary" to={custodyPath({ subject, who: Actor })}>
                 See the path
-              </LinkButton>
-            </Box>
-          </>
+              </Link>
+            }
+          />
         )}
       </Loaded>
     </Container>
