@@ -20,13 +20,12 @@ const digestOf = (files) =>
 
 const hasStamp = (file, digest) => existsSync(file) && readFileSync(file, 'utf8') === digest;
 
-/** The console imports the shapes and a few helpers from src/core/, and the levels of custody answers. */
+/** The console imports the shapes and a few helpers from src/core/. */
 const sourceDigest = () =>
   digestOf([
     ...['package-lock.json', 'index.html', 'vite.config.js'].map((name) => inConsole(name)),
     ...filesIn(inConsole('src')).sort(),
     ...filesIn(inRoot('src', 'core')).sort(),
-    ...['levels.ts', 'merged-cells.ts'].map((name) => inRoot('src', 'custody', name)),
   ]);
 
 const isConsoleBuilt = () => hasStamp(join(consoleFiles, '.sources'), sourceDigest());

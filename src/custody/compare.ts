@@ -1,6 +1,7 @@
 /** Compares the ways to encrypt, by judging a new key of each kind with the facts of this server. */
 
 import { FIRST_ACCOUNT } from '../core/ids.ts';
+import { isSafe, isYes, type Level } from '../core/levels.ts';
 import {
   type Rating as ApiRating,
   type CompareEncryptionResponse,
@@ -14,7 +15,6 @@ import { rateParty, ratingOf } from './ask/rating.ts';
 import { Collector } from './collect/collector.ts';
 import { EXPORT_HOURS } from './cost/cost.ts';
 import { prices } from './cost/prices.ts';
-import { isSafe, isYes, type Level } from './levels.ts';
 import { collectEvidence } from './report/evidence.ts';
 import type { ReporterParts } from './report/parts.ts';
 import type { RatedParty, Rating } from './report/report.ts';

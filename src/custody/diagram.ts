@@ -1,5 +1,6 @@
 /** Turns the proofs of an answer into graphs, which show how far the actor gets and where a remedy cuts in. */
 
+import { isYes } from '../core/levels.ts';
 import type { Diagram, DiagramNode, NodeKind } from '../core/shapes/lockholm.ts';
 import type { Actor } from './actors.ts';
 import type { Change } from './ask/advice.ts';
@@ -10,7 +11,6 @@ import { type AccessPath, isCut } from './collect/access-path.ts';
 import { ANYBODY, credentialName } from './collect/names.ts';
 import { prove, type Step } from './explain.ts';
 import { questions } from './judge.ts';
-import { isYes } from './levels.ts';
 import { capitalize, joinWords, partyWords } from './report/party-names.ts';
 import { type Atom, member } from './rules/clause.ts';
 import { callStep, gainWords, reasonsOf } from './sentences.ts';

@@ -2,10 +2,11 @@
  * The conditions of `--fail-if`: `PARTY LEVEL` (docs/reference/custody.md, "Checks"). A condition holds if the party's
  * answer is that level or a worse one, or is not known.
  */
+
+import { failsLimit, type Level, levels, parseLevel } from '../core/levels.ts';
 import { findActors } from './ask/find-actors.ts';
 import { ratingOf } from './ask/rating.ts';
 import { ANYBODY } from './collect/names.ts';
-import { failsLimit, type Level, levels, parseLevel } from './levels.ts';
 import { SubjectError } from './report/found-subject.ts';
 import type { Rating, Report, SubjectReport } from './report/report.ts';
 

@@ -1,12 +1,6 @@
 /** The levels and sentences of answers, on random facts. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { actorsOf } from '../../src/custody/actors.ts';
-import { answerOf, MAX_WORDS } from '../../src/custody/ask/ask.ts';
-import { Ladder } from '../../src/custody/ask/ladder.ts';
-import { groupOfParty, mainParties } from '../../src/custody/ask/main-parties.ts';
-import type { Fact, Facts } from '../../src/custody/facts.ts';
-import { questions } from '../../src/custody/judge.ts';
 import {
   answerParagraphs,
   compareLevels,
@@ -15,7 +9,13 @@ import {
   type Level,
   levels,
   parseLevel,
-} from '../../src/custody/levels.ts';
+} from '../../src/core/levels.ts';
+import { actorsOf } from '../../src/custody/actors.ts';
+import { answerOf, MAX_WORDS } from '../../src/custody/ask/ask.ts';
+import { Ladder } from '../../src/custody/ask/ladder.ts';
+import { groupOfParty, mainParties } from '../../src/custody/ask/main-parties.ts';
+import type { Fact, Facts } from '../../src/custody/facts.ts';
+import { questions } from '../../src/custody/judge.ts';
 import { UNKNOWN_PARTY } from '../../src/custody/rules/unknown.ts';
 import { verdictsOf } from '../../src/custody/table.ts';
 import { type Random, rounds, seeded } from '../support/random.ts';

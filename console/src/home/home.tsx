@@ -5,7 +5,7 @@ import Select from '@cloudscape-design/components/select';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { useMutation } from '@tanstack/react-query';
 import { useRef, useState } from 'react';
-import { rowSpanOf } from '../../../src/custody/merged-cells.ts';
+import { rowSpanOf } from '../../../src/core/levels.ts';
 import { isAccessDenied } from '../api/error.ts';
 import { type CompareEncryptionResponse, lockholm, type SetUp } from '../api/lockholm.ts';
 import { ErrorAlert } from '../components/error-alert.tsx';

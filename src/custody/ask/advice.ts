@@ -3,12 +3,12 @@
  * applied to the subject's facts and evaluated, so the level that it promises is computed like any other.
  */
 
+import { compareLevels, type Level } from '../../core/levels.ts';
 import type { WayId } from '../../core/shapes/lockholm.ts';
 import { type Cuts, isCut, type Permit } from '../collect/access-path.ts';
 import { isPresent } from '../collect/key-history.ts';
 import { ANYBODY, HIDDEN_ACCOUNT, KEPT_BY_PROVIDER, XKS_PROVIDER } from '../collect/names.ts';
 import type { Judged } from '../judge.ts';
-import { compareLevels, type Level } from '../levels.ts';
 import type { CollectedEvidence } from '../report/evidence.ts';
 import type { FoundSubject } from '../report/found-subject.ts';
 import { joinWords } from '../report/party-names.ts';

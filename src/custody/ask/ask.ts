@@ -1,12 +1,12 @@
 /** Answers one question in at most 60 words: the level, the path, who would notice, and one next step. */
 
+import { answerParagraphs, isSafe } from '../../core/levels.ts';
 import type { Step } from '../../core/shapes/lockholm.ts';
 import type { Actor } from '../actors.ts';
 import { toIsoTime } from '../basis.ts';
 import type { AccessPath } from '../collect/access-path.ts';
 import type { AccessPeriod } from '../collect/exposures.ts';
 import { doubtOf } from '../doubts.ts';
-import { answerParagraphs, isSafe } from '../levels.ts';
 import { capitalize } from '../report/party-names.ts';
 import type { Rating } from '../report/report.ts';
 import { pathSteps } from '../sentences.ts';

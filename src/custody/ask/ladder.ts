@@ -1,5 +1,5 @@
 /**
- * Places an actor on the ladder of levels.ts. Two rules apply beyond its own verdicts:
+ * Places an actor on the ladder of core/levels.ts. Two rules apply beyond its own verdicts:
  *
  * 1. A government is the parties under its law, without yours. Any government can order its own residents, so counting
  *    you would give the same "Yes" for every way to encrypt. If it needs an order to you, it gets "Only through you".
@@ -7,12 +7,12 @@
  *    the data again. If reconnecting would change a "No", it becomes "Only through you".
  */
 
+import { compareLevels, isSafe, isYes, type Level, levelOf, levelOfVerdict } from '../../core/levels.ts';
 import type { Actor } from '../actors.ts';
 import type { Way } from '../answers.ts';
 import { explain, type Path } from '../explain.ts';
 import { type Fact, type Facts, TENANT } from '../facts.ts';
 import { type Judged, judge, type Question, questions, type Subject } from '../judge.ts';
-import { compareLevels, isSafe, isYes, type Level, levelOf, levelOfVerdict } from '../levels.ts';
 import { cell } from '../report/cell.ts';
 import type { RowReport } from '../report/report.ts';
 import { verdictsOf } from '../table.ts';

@@ -1,10 +1,10 @@
 /** The short form of an answer, for a cell of a table: the level in words, and a second line that says how. */
 
+import { compareLevels, levelWords } from '../../core/levels.ts';
 import { type Actor, actorsOf } from '../actors.ts';
 import type { Way } from '../answers.ts';
 import { isApprovable, OBJECT_BUCKET, UNENCRYPTED } from '../collect/names.ts';
 import { questions } from '../judge.ts';
-import { compareLevels, levelWords } from '../levels.ts';
 import { capitalize, joinWords, namesOf, partyWords } from '../report/party-names.ts';
 import type { RatedParty, Rating } from '../report/report.ts';
 import type { Ladder, Standing } from './ladder.ts';

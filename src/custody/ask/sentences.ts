@@ -1,12 +1,12 @@
 /** The two sentences after the level of an answer: the path, and who would notice. */
 
+import { isYes, levelOf } from '../../core/levels.ts';
 import type { Actor } from '../actors.ts';
 import type { AccessPath } from '../collect/access-path.ts';
 import { ANYBODY, HIDDEN_ACCOUNT } from '../collect/names.ts';
 import { doubtOf } from '../doubts.ts';
 import type { Step } from '../explain.ts';
 import type { Judged } from '../judge.ts';
-import { isYes, levelOf } from '../levels.ts';
 import { ONLY_IN_LOG } from '../report/checkpoint.ts';
 import { capitalize, namesOf, partyWords } from '../report/party-names.ts';
 import { ruleNumbers as rules } from '../rules/clause.ts';

@@ -74,8 +74,7 @@ export class Disks {
     const pools = new Set([disk, ...disk.earlier].map(({ pool }) => pool));
     const others = [...pools].flatMap((pool) => this.inPool(pool)).filter(({ id }) => id !== disk.id);
     return [disk, ...others].flatMap((each) => {
-      if (disk.supposed === undefined || each.account !== disk.account) return each;
-      return disk.supposed === 'replaced' ? [] : { ...each, attachment: undefined };
+      return disk.supposed === 'replaced' && each.account === disk.account ? [] : each;
     });
   }
 

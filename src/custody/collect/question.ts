@@ -35,7 +35,7 @@ export interface NamedCaller {
 
 export interface DiskSubject extends Disk {
   /** The remedy that is being tried. `replaced` means that the owner has deleted all of its earlier copies. */
-  readonly supposed?: 'detached' | 'replaced';
+  readonly supposed?: 'replaced';
 }
 
 /** Times are milliseconds since the epoch. */

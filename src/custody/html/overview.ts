@@ -1,7 +1,7 @@
 /** The findings and the overview table of the HTML report. */
 
+import { rowSpanOf } from '../../core/levels.ts';
 import type { CompareEncryptionResponse } from '../../core/shapes/lockholm.ts';
-import { rowSpanOf } from '../merged-cells.ts';
 import { findingsOf } from '../report/findings.ts';
 import {
   assumptionNotes,

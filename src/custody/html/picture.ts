@@ -1,9 +1,9 @@
 /** Draws the paths from parties to the data as chains of boxes, from top to bottom because ARNs are long. */
 
+import { compareLevels } from '../../core/levels.ts';
 import type { Step } from '../../core/shapes/lockholm.ts';
 import { Ladder, pathOf } from '../ask/ladder.ts';
 import { mainParties, nameOfActor } from '../ask/main-parties.ts';
-import { compareLevels } from '../levels.ts';
 import { capitalize, joinWords, partyWords } from '../report/party-names.ts';
 import type { SubjectReport } from '../report/report.ts';
 import { pathSteps } from '../sentences.ts';

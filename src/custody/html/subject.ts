@@ -1,8 +1,8 @@
 /** A subject's section of the page: the answers, followed by collapsed details. */
 
+import { levelOfVerdict } from '../../core/levels.ts';
 import type { Figure } from '../cost/cost.ts';
 import { questions } from '../judge.ts';
-import { levelOfVerdict } from '../levels.ts';
 import { findingsOf } from '../report/findings.ts';
 import { askHint, shownAnswers } from '../report/overview.ts';
 import { actorWords, capitalize, namesOf } from '../report/party-names.ts';

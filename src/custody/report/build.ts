@@ -1,5 +1,6 @@
 /** One subject's part of the report. */
 
+import { compareLevels, levelOf } from '../../core/levels.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { isToBeDeleted, sameMaterial } from '../../services/kms/index.ts';
 import { type Actor, actorsOf, UNDECLARED_LAW } from '../actors.ts';
@@ -13,7 +14,6 @@ import { clusterState, keyStateNow } from '../collect/key-use.ts';
 import { type Figure, hsmCosts, hsmMonth, keyCosts, keyMonth } from '../cost/cost.ts';
 import { factsOfKind } from '../facts.ts';
 import type { Subject } from '../judge.ts';
-import { compareLevels, levelOf } from '../levels.ts';
 import { exposuresOfSubject } from '../table.ts';
 import { verdictGroupOf } from '../verdict-group.ts';
 import { declareLaw } from './assumptions.ts';

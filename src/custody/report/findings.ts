@@ -1,9 +1,9 @@
 /** The findings that open a report, most serious first. */
 
+import { isYes, levelOf } from '../../core/levels.ts';
 import type { AccessPath } from '../collect/access-path.ts';
 import { ANY_ACCOUNT, ANYBODY, credentialName, HIDDEN_ACCOUNT, SEAL, unlockName } from '../collect/names.ts';
 import { CLEAR, type Fact, factsOfKind, TENANT } from '../facts.ts';
-import { isYes, levelOf } from '../levels.ts';
 import { joinWords, namesOf, partyWords } from './party-names.ts';
 import { diskStates, type SubjectReport } from './report.ts';
 import { shortName } from './words.ts';

@@ -1,5 +1,5 @@
 /** The legend and closing notices, shared by the HTML and terminal reports. */
-import { assumptions, levelStyles, levels, levelWords } from '../levels.ts';
+import { assumptions, levelStyles, levels, levelWords } from '../../core/levels.ts';
 import { witnessSentence } from './checkpoint.ts';
 import type { Report } from './report.ts';
 import { received } from './words.ts';

@@ -1,5 +1,6 @@
 /** Follows the copies that the server made of a subject's data, to other keys, buckets and pools of blocks. */
 
+import { isSafe } from '../../core/levels.ts';
 import { copiesTopic, IN_PLACE, poolTopic } from '../../platform/audit/views/deliveries.ts';
 import { relatedArns } from '../../services/kms/index.ts';
 import { bucketArn } from '../../services/s3/index.ts';
@@ -14,7 +15,6 @@ import { usedMaterials } from '../collect/objects.ts';
 import type { Sources } from '../collect/sources.ts';
 import { ASK_OPERATOR, type Doubt, NEW_DATA } from '../doubts.ts';
 import { type Fact, factsOfKind } from '../facts.ts';
-import { isSafe } from '../levels.ts';
 import { type FoundSubject, SubjectError } from './found-subject.ts';
 import type { ReporterParts } from './parts.ts';
 import { findWithHistory } from './subjects.ts';

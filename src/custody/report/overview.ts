@@ -1,7 +1,8 @@
 /** The overview of a report: all subjects against the main parties. */
+
+import { isSafe, worstLevel } from '../../core/levels.ts';
 import { quoteForShell } from '../../core/printable.ts';
 import { partyGroupValues } from '../../core/shapes/lockholm.ts';
-import { isSafe, worstLevel } from '../levels.ts';
 import type { RatedParty, Report, SubjectReport } from './report.ts';
 import { ASSUMES, arrangementWords } from './words.ts';
 

@@ -1,11 +1,12 @@
 /** The data model of the report (docs/reference/custody.md, "Report"). `--json` prints it in the form defined in packed.ts. */
+
+import type { Level } from '../../core/levels.ts';
 import type { PartyGroup } from '../../core/shapes/lockholm.ts';
 import type { NoticedBy, Verdict, Way } from '../answers.ts';
 import type { AccessPath } from '../collect/access-path.ts';
 import type { Cost, Figure } from '../cost/cost.ts';
 import type { Fact } from '../facts.ts';
 import type { Question, Subject } from '../judge.ts';
-import type { Level } from '../levels.ts';
 import type { Assumption } from './assumptions.ts';
 import type { SubjectKind } from './found-subject.ts';
 

@@ -2,6 +2,7 @@
 
 import { setImmediate as turn } from 'node:timers/promises';
 import { FIRST_ACCOUNT } from '../../core/ids.ts';
+import { isSafe } from '../../core/levels.ts';
 import type { Diagram, Step, WayId, WhatIf } from '../../core/shapes/lockholm.ts';
 import { advise } from '../ask/advice.ts';
 import { type Answer, answerOf, inUseNotes } from '../ask/ask.ts';
@@ -18,7 +19,6 @@ import { diagramsOf } from '../diagram.ts';
 import { TooManyWays } from '../evaluate/fixpoint.ts';
 import { explain } from '../explain.ts';
 import type { Question } from '../judge.ts';
-import { isSafe } from '../levels.ts';
 import { pathSteps } from '../sentences.ts';
 import { wayNamed, waySubject } from '../ways.ts';
 import { supposedSentences, supposeSubject } from '../what-if.ts';

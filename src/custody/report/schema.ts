@@ -1,8 +1,8 @@
 /** The JSON schema (draft 2020-12) of a report. */
 import Type from 'typebox';
+import { levels } from '../../core/levels.ts';
 import { partyGroupValues } from '../../core/shapes/lockholm.ts';
 import { factDefinitions, strictObject as object } from '../facts-file.ts';
-import { levels } from '../levels.ts';
 import { subjectKinds } from './found-subject.ts';
 import { arrangements, REPORT_FORMAT, REPORT_VERSION } from './report.ts';
 

@@ -1,7 +1,7 @@
 /** Wording that the HTML and terminal reports share. */
 
+import { levelOfVerdict, levelWords } from '../../core/levels.ts';
 import type { Question } from '../judge.ts';
-import { levelOfVerdict, levelWords } from '../levels.ts';
 import { exposedText } from './exposure.ts';
 import type { SubjectKind } from './found-subject.ts';
 import { namesOf } from './party-names.ts';

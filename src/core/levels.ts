@@ -1,11 +1,14 @@
 /**
  * The five levels of an answer to "Can they read it without you?" (docs/reference/custody.md, "Levels"). The API, the
- * command line, the console and the reports all use them. This file imports nothing.
+ * command line, the console and the reports all use them.
  */
 
+import type { EncryptionWay, Level } from './shapes/lockholm.ts';
+
+export type { Level };
+
 /** The levels from worst to best. Not known never counts as No, because an unknown party may have the key. */
-export const levels = ['for-ever', 'for-now', 'not-known', 'only-through', 'no'] as const;
-export type Level = (typeof levels)[number];
+export const levels = ['for-ever', 'for-now', 'not-known', 'only-through', 'no'] as const satisfies Level[];
 
 export interface LevelStyle {
   /** In an answer, "Only through" is followed by the parties that are needed. */
@@ -115,4 +118,15 @@ export function answerParagraphs(
 ): readonly string[] {
   const step = `Next: ${next.charAt(0).toLowerCase()}${next.slice(1)} The answer then becomes "${after}".`;
   return [`${answer}. ${because} ${noticed}`.trim(), after ? step : next].filter((text) => text !== '');
+}
+
+/**
+ * Returns how many rows a cell of the comparison spans, or 0 if it belongs to the block above it. Equal cells are
+ * merged, so that ways which change nothing form one block.
+ */
+export function rowSpanOf(ways: readonly EncryptionWay[], row: number, column: number): number {
+  const texts = ways.map(({ Ratings }) => `${Ratings[column]?.Answer}: ${Ratings[column]?.How}`);
+  if (texts[row] === texts[row - 1]) return 0;
+  const end = texts.findIndex((text, index) => index > row && text !== texts[row]);
+  return (end === -1 ? texts.length : end) - row;
 }
