@@ -107,9 +107,10 @@ function conclusionOf(columns: readonly Column[]): string {
     return 'With this set-up, no way is known to keep the provider and governments out.';
   if (safe === wayIdValues[0])
     return 'No provider or government can read your data without you, even if you only tick the box. HSMs help against intruders and thieves.';
+  const guard = safe === 'own-server' ? ', and guard that machine' : '';
   const partly =
     keepsKey && keepsKey !== safe
       ? ` “${ways[keepsKey].name}” keeps the key from them, but not the data.`
       : '';
-  return `To keep the provider and governments out while you use the data, choose “${ways[safe].name}”.${partly}`;
+  return `To keep the provider and governments from reading without you, choose “${ways[safe].name}”${guard}.${partly}`;
 }

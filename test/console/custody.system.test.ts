@@ -65,14 +65,14 @@ test('the first screen says what to choose and why, and marks a "what if"', asyn
   const page = await open(t, '/');
   const blocks = (level: string) => page.locator(`.ways td.${level}`);
   await answer(page, /^Yes, for ever\. The US government can order Example Cloud to copy the key/);
-  await page.getByText('while you use the data, choose “Lockholm on your own machine”').waitFor();
+  await page.getByText('without you, choose “Lockholm on your own machine”').waitFor();
   assert.equal(await blocks('for-ever').first().getAttribute('rowspan'), '5');
   assert.equal(await blocks('only-through').first().getAttribute('rowspan'), '8');
   await page.getByRole('rowheader', { name: /HSMs on this server.*\$2,337/ }).waitFor();
   await checkPage(page, 'home');
   await page.getByRole('button', { name: 'Show the steps' }).click();
   await page.getByText('lockholm key-store create NEW_STORE').waitFor();
-  await blocks('for-now').getByRole('button').first().click();
+  await blocks('for-now').getByRole('button').nth(1).click();
   await answer(page, /^Yes, for now\. The key stays in your HSMs, but Example Cloud can use it/);
   await page.getByRole('button', { name: 'Show the path' }).click();
   await page.getByRole('img', { name: /^Yes, for now: Example Cloud/ }).waitFor();
@@ -81,7 +81,7 @@ test('the first screen says what to choose and why, and marks a "what if"', asyn
   await choose(page, 'Whose machine', 'our own machine');
   await page.getByText('What if: nothing has been changed').waitFor();
   await page.getByText('No provider or government can read your data without you').waitFor();
-  await answer(page, /^What if: The German government/);
+  await answer(page, /^What if: German government/);
   await checkPage(page, 'home-what-if');
   await page.getByRole('button', { name: 'Reset' }).click();
   await page.getByRole('link', { name: 'More parties' }).click();
@@ -140,12 +140,12 @@ test('an officer asks about parties and countries, tries changes, and prints the
   await answer(page, /^No\. The Swiss government can order nobody/);
   await checkLayout(page);
 
-  await party(page, 'The US government').press('Enter');
+  await party(page, 'US government').press('Enter');
   await page.getByLabel('HSMs on my machine').click();
   await answer(page, /^Yes, for now\. The key stays in your HSMs/);
   await page.getByLabel('Key store disconnected').click();
   await answer(page, /^Only through you\. Once you reconnect/);
-  await party(page, 'The US government').getByText('Today: Yes, for ever').waitFor();
+  await party(page, 'US government').getByText('Today: Yes, for ever').waitFor();
   await page.getByText('may have kept a copy').waitFor();
   await checkLayout(page);
   await checkPage(page, 'custody-what-if');
@@ -216,7 +216,7 @@ test('a restricted user sees what is allowed, and what is denied', async (t) => 
   const page = await open(t, '/', await createUser('reader', ['lockholm:DescribeCustody']));
   await page.getByRole('alert').getByText('lockholm:CompareEncryption').waitFor();
   await goTo(page, '/custody?subject=payroll');
-  await party(page, 'The US government').getByText('Yes, for ever').waitFor();
+  await party(page, 'US government').getByText('Yes, for ever').waitFor();
   await page.getByRole('alert').getByText('lockholm:AskCustody').waitFor();
   await checkPage(page, 'custody-denied');
   await goTo(page, '/custody');
@@ -244,6 +244,6 @@ test('a tenant records its own law', async (t) => {
   await page.getByRole('option', { name: 'French law' }).click();
   await page.getByRole('button', { name: 'Record our law' }).click();
   await page.getByText('What if: nothing has been changed').waitFor({ state: 'detached' });
-  await page.getByRole('columnheader', { name: 'The French government' }).waitFor();
+  await page.getByRole('columnheader', { name: 'French government' }).waitFor();
   assert.deepEqual(await json('lockholm', 'Lockholm.GetAccountLaw'), { Laws: ['FR'] });
 });

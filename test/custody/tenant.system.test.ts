@@ -248,7 +248,7 @@ test('the overview opens with ranked findings, and has the parties, their laws a
   assert.match(stdout, /would\s+cost\s+\$8\.00/);
   const report = await server.report();
   const { columns } = overviewOf(report.subjects);
-  for (const column of ['The provider', 'The US government', 'Strangers'])
+  for (const column of ['The provider', 'US government', 'Strangers'])
     assert.ok(columns.includes(column), column);
   assert.match(
     reportPage(report),

@@ -54,7 +54,7 @@ const cases: readonly Case[] = [
     name: 'a US provider has a German tenant',
     declare: ['--provider', 'nobody', '--law', 'operator=US', '--law', 'owner=DE'],
     setUp: { RunBy: 'provider', Machine: 'own', ...noLaws, OperatorLaws: ['US'], YourLaws: ['DE'] },
-    columns: { 'The provider': PROVIDER, 'The US government': PROVIDER, 'The German government': HOME },
+    columns: { 'The provider': PROVIDER, 'US government': PROVIDER, 'German government': HOME },
   },
   {
     name: 'you run the server at a US company',
@@ -67,13 +67,13 @@ const cases: readonly Case[] = [
       HostLaws: ['US'],
       YourLaws: ['DE'],
     },
-    columns: { 'Acme Hosting': PROVIDER, 'The US government': PROVIDER, 'The German government': HOME },
+    columns: { 'Acme Hosting': PROVIDER, 'US government': PROVIDER, 'German government': HOME },
   },
   {
     name: 'you run the server on your own hardware in Germany',
     declare: [...SELF_HOSTED, '--provider', 'nobody'],
     setUp: { RunBy: 'you', Machine: 'own', ...noLaws, YourLaws: ['DE'] },
-    columns: { 'The German government': HOME, 'Any other government': NEVER },
+    columns: { 'German government': HOME, 'Any other government': NEVER },
     others: { 'US government': NEVER },
   },
 ];

@@ -68,19 +68,21 @@ export function FindingItem({ finding: { Title, Text, Actor, Subjects }, labels 
  */
 export function FirstStep({
   finding: { Title, Actor, Subjects },
+  labels,
   others,
-}: Pick<FindingProps, 'finding'> & { readonly others: readonly Finding[] }) {
+}: FindingProps & { readonly others: readonly Finding[] }) {
   const [subject = ''] = Subjects;
   const asked = useCustody('AskCustody', { Who: Actor, Subject: subject });
   const [next, ...rest] = others.filter((other) => other.Title !== Title);
-  if (next && asked.data?.Steps.length === 0) return <FirstStep finding={next} others={rest} />;
+  if (next && asked.data?.Steps.length === 0)
+    return <FirstStep finding={next} labels={labels} others={rest} />;
   return (
     <Container header={<Header>What to do first</Header>}>
       <Loaded query={asked}>
         {(answer) => (
           <AnswerPanel
             answer={answer}
-            about={Title}
+            about={`${Title}: ${labels.get(subject) ?? subject}`}
             action={
               <Link variant="primary" to={custodyPath({ subject, who: Actor })}>
                 See the path

@@ -62,7 +62,11 @@ interface ReportProps {
 function Report({ comparison, pages, time }: ReportProps) {
   const { account } = useIdentity();
   const { subjects, parties, labels, findings, warnings, omitted } = useAccount(pages);
-  const alike = Map.groupBy(subjects, ({ About, Readers }) => JSON.stringify([About, Readers]));
+  // An S3 root only repeats the answers for its buckets.
+  const alike = Map.groupBy(
+    subjects.filter(({ Kind }) => Kind !== 's3-root'),
+    ({ About, Readers }) => JSON.stringify([About, Readers]),
+  );
   const row = ([key, same]: readonly [string, readonly CustodySubject[]]) =>
     same.slice(0, 1).map((first) => (
       <tr key={key}>
@@ -123,6 +127,8 @@ function Report({ comparison, pages, time }: ReportProps) {
         )}
         {findings.map(({ Title, Text, Actor, Subjects }, index) => {
           const names = Subjects.map((name) => labels.get(name) ?? name);
+          const isNew =
+            findings.findIndex((each) => each.Actor === Actor && each.Subjects[0] === Subjects[0]) === index;
           return (
             <section key={Title + Text}>
               <h3>
@@ -131,7 +137,7 @@ function Report({ comparison, pages, time }: ReportProps) {
               <p>
                 {capitalize(Text)} {namesOf(names)}.
               </p>
-              {index < MAX_EXPLAINED && (
+              {isNew && index < MAX_EXPLAINED && (
                 <Explained who={Actor} subject={Subjects[0] ?? ''} label={names[0] ?? ''} />
               )}
             </section>

@@ -110,7 +110,7 @@ export function SubjectsPage() {
             <Sentences all={omitted.slice(0, MAX_OMITTED)} />
           </Alert>
         )}
-        {first && isComplete && <FirstStep finding={first} others={others} />}
+        {first && isComplete && <FirstStep finding={first} labels={labels} others={others} />}
         <ResourceTable
           title="Keys and data"
           description="Of all Regions."

@@ -9,7 +9,7 @@ import { rowSpanOf } from '../../../src/core/levels.ts';
 import { isAccessDenied } from '../api/error.ts';
 import { type CompareEncryptionResponse, lockholm, type SetUp } from '../api/lockholm.ts';
 import { ErrorAlert } from '../components/error-alert.tsx';
-import { Link } from '../components/link.tsx';
+import { LinkButton } from '../components/link.tsx';
 import { Loaded } from '../components/loaded.tsx';
 import { Page } from '../components/page.tsx';
 import { AnswerPanel, Proof } from '../custody/answer.tsx';
@@ -152,9 +152,9 @@ function Comparison({
           What the answers assume
         </Button>
         {setUp === undefined && (
-          <Link variant="primary" to={custodyPath({ subject: Subject, who })}>
+          <LinkButton variant="inline-link" to={custodyPath({ subject: Subject, who })}>
             More parties
-          </Link>
+          </LinkButton>
         )}
       </footer>
       {shown === 'assumptions' && <Assumptions more={comparison.Supposed} />}

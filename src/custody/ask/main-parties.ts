@@ -48,7 +48,8 @@ export function mainParties(judged: Judged): readonly Actor[] {
   const laws = declaredLaws(judged.world);
   const other = governmentUnder(judged, UNDECLARED_LAW);
   // With a single law, the answer for all other governments is the one that people look for.
-  const hasOther = laws.length < 2 || other.parties.some((party) => party !== ANYBODY);
+  const hasOther =
+    laws.length < 2 || other.parties.some((party) => groupOfParty(judged, party) !== 'strangers');
   const isHome = ({ parties }: Actor) => parties.some((party) => judged.parties.kind(party) === TENANT);
   const governments = laws
     .map((law) => governmentUnder(judged, law))
@@ -99,8 +100,10 @@ export const memberName = (judged: Judged, party: string): string =>
     : partyWords(party);
 
 /** Returns the name of an actor in a table. A declared party also gets its role. */
-export const labelOfActor = (judged: Judged, actor: Actor): string =>
-  actor.kind === 'provider' || actor.kind === 'authority' ? nameOfActor(judged, actor) : actorWords(actor);
+export function labelOfActor(judged: Judged, actor: Actor): string {
+  if (actor.kind === 'authority') return nameOfActor(judged, actor).replace(/^the /, '');
+  return actor.kind === 'provider' ? nameOfActor(judged, actor) : actorWords(actor);
+}
 
 const jointRoles: Readonly<Record<JointGroup, string>> = {
   provider: 'and its suppliers',
