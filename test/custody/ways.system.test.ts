@@ -1,6 +1,6 @@
 /** The comparison of the ways to encrypt, cell by cell, for the four set-ups of docs/reference/custody.md. */
 import assert from 'node:assert/strict';
-import { copyFile, mkdtemp, rm, stat, writeFile } from 'node:fs/promises';
+import { copyFile, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -117,7 +117,6 @@ for (const [position, { name, declare, columns, others }] of cases.entries())
           Subject: `way:${id}`,
         });
         const text = answerParagraphs([Answer, Because, Noticed], Next, After?.Answer).join(' ');
-        if (process.env.SHOW) console.log(id, text);
         assert.equal(Answer, expected[index], `${Who}, ${id}: ${text}`);
         // The tour checks the cells against real keys, and so the promise of a move to another way.
         if (Way) assert.equal(After?.Answer, expected[wayIdValues.indexOf(Way)], text);
@@ -127,6 +126,15 @@ for (const [position, { name, declare, columns, others }] of cases.entries())
     const other = cases.at(position - 1) ?? assert.fail();
     assert.deepEqual(await columnsOf(server, other.setUp), { ...other.columns, ...always }, other.name);
   });
+
+test('the table in the README has the expected answers', async () => {
+  const readme = await readFile(join(import.meta.dirname, '..', '..', 'README.md'), 'utf8');
+  const rows = readme.split('\n').filter((line) => line.includes('| Only through you |'));
+  assert.deepEqual(
+    rows.map((line) => line.split(/ ?\| ?/).slice(2, -1)),
+    [3, 4, 5, 6, 7].map((way) => [PROVIDER, HOME, ...Object.values(always)].map((column) => column[way])),
+  );
+});
 
 const OTHER_DISK = '/dev/shm';
 const hasOtherDisk = await stat(OTHER_DISK).then(
