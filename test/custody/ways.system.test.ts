@@ -82,15 +82,15 @@ async function start(t: TestContext, declare: readonly string[]) {
   const folder = await temporaryFolder();
   const [config, data] = [join(folder.path, 'lockholm.yaml'), join(folder.path, 'data')];
   await writeFile(config, '{}');
-  if (declare.length > 0) {
-    const { code, stderr } = await lockholm(['custody', 'declare', ...declare, '--config', config]);
-    assert.equal(code, 0, stderr);
-  }
   const server = await startServer({ data, args: ['--config', config] });
   t.after(async () => {
     await server.stop();
     await folder.remove();
   });
+  for (const command of declare.length === 0 ? [] : [['custody', 'declare', ...declare], ['reload', '--data', data]]) {
+    const { code, stderr } = await lockholm([...command, '--config', config]);
+    assert.equal(code, 0, stderr);
+  }
   return server;
 }
 

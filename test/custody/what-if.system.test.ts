@@ -216,10 +216,7 @@ test('what the account cannot judge is listed as omitted', async () => {
   );
 });
 
-test('own HSMs are not advised against an authority that can order their administrator', async (t) => {
-  const PROMISE = /HSMs on your own machine/;
-  assert.match((await custody('AskCustody', { Who: 'US government', Subject: plain })).Next, PROMISE);
-
+test('own HSMs do not keep out a government that can order their administrator', async (t) => {
   const abroad = [
     { fact: 'party', party: 'Contractor', kind: 'hsm-administrator', owner: 'tenant' },
     { fact: 'law', party: 'Contractor', law: 'US' },
@@ -227,8 +224,7 @@ test('own HSMs are not advised against an authority that can order their adminis
   const other = await startRunning([...commandOnly, ...declared, ...abroad]);
   t.after(() => other.stop());
   const key = JSON.parse(succeeded(await anyCaller(other)('kms:CreateKey', {}))).KeyMetadata.Arn;
-  const next = async (who: string): Promise<string> =>
-    JSON.parse((await other.custody('ask', who, key, '--json')).stdout).Next;
-  assert.match(await next('operator'), PROMISE);
-  assert.doesNotMatch(await next('authority:US'), PROMISE);
+  const level = async (who: string): Promise<string> =>
+    JSON.parse((await other.custody('ask', who, key, '--json', '--what-if', 'own-hsms', 'disconnected')).stdout).Level;
+  assert.deepEqual([await level('provider'), await level('US government')], ['only-through', 'for-now']);
 });

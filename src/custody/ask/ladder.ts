@@ -55,6 +55,7 @@ export class Ladder {
   readonly judged: Judged;
   readonly #verdicts: ReturnType<typeof verdictsOf>;
   readonly #factsInUse: Facts | undefined;
+  readonly #cells = new Map<string, RowReport['cells']>();
   #inUse: Ladder | undefined;
 
   /** Evaluates the facts. Throws TooManyWays, and so may `place`. */
@@ -105,7 +106,10 @@ export class Ladder {
 
   cellsOf(actor: Actor): RowReport['cells'] {
     const of = (question: Question) => cell(this.#verdicts(actor, question), actor);
-    return { M: of('M'), U: of('U'), P: of('P') };
+    const key = JSON.stringify([actor.parties, actor.isOperators]);
+    const cells = this.#cells.get(key) ?? { M: of('M'), U: of('U'), P: of('P') };
+    this.#cells.set(key, cells);
+    return cells;
   }
 
   /** Returns a government without your parties. Any other actor is returned as it is. */
