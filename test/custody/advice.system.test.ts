@@ -223,7 +223,10 @@ test('a rewrapped object stays in doubt for the holders of its earlier key', asy
   await s3.updateObjectEncryption({ ...rewrapped, ObjectEncryption: { SSEKMS: { KMSKeyArn } } });
   await run('lockholm key-store disconnect NEW_STORE');
   assert.equal((await ask('operator', 's3://moved/a')).Level, 'only-through');
-  assert.equal(await follow('operator', 's3://moved/rewrapped', /rekey/, /storage erase|backup delete/), 'for-ever, then not-known');
+  assert.equal(
+    await follow('operator', 's3://moved/rewrapped', /rekey/, /storage erase|backup delete/),
+    'for-ever, then not-known',
+  );
 });
 
 test('a thief of the disk can use the credentials file, although the server listens on loopback', async () => {

@@ -25,12 +25,12 @@ async function bucketWith(name: string, object: string, statement?: object, head
 
 test('with nothing shared, outsiders get "No", and unclear declarations get "Not known"', async () => {
   const { arn } = await firm.key();
-  for (const who of ['US authority', 'authority under the law of Japan'])
+  for (const who of ['US authority', 'USA authority', 'authority under the law of Japan'])
     assert.equal((await firm.ask(who, arn)).How, 'not by its own order');
   for (const who of ['partner', 'anybody', 'hosting company'])
     assert.equal(await firm.verdict(who, arn), 'No', who);
-  for (const who of ['misspelled', 'USA authority', 'DE authority'])
-    assert.equal(await firm.verdict(who, arn), 'Not known', who);
+  assert.equal(await firm.verdict('misspelled', arn), 'Not known');
+  assert.equal(await firm.verdict('DE authority', arn), 'Yes', 'the operator is under EU law');
 });
 
 test('a chain of roles counts, then the sessions that it gave, then what was read', async () => {

@@ -149,7 +149,7 @@ test('lost declarations make an answer not known, with a warning', async () => {
   const sources = { declarationsEntries: () => [{ time: 1 }] };
   const answer = await reporterOf(kms, { sources }).ask('anybody', await newKey());
   assert.equal(answer.level, 'not-known');
-  assert.match(answer.notes.join(), /missing from the database/);
+  assert.match(answer.warnings.join(), /missing from the database/);
 });
 
 test('a tenant sees the law of every party that is named after its account', () => {

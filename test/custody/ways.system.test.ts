@@ -87,7 +87,12 @@ async function start(t: TestContext, declare: readonly string[]) {
     await server.stop();
     await folder.remove();
   });
-  for (const command of declare.length === 0 ? [] : [['custody', 'declare', ...declare], ['reload', '--data', data]]) {
+  for (const command of declare.length === 0
+    ? []
+    : [
+        ['custody', 'declare', ...declare],
+        ['reload', '--data', data],
+      ]) {
     const { code, stderr } = await lockholm([...command, '--config', config]);
     assert.equal(code, 0, stderr);
   }

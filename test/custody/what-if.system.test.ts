@@ -225,6 +225,8 @@ test('own HSMs do not keep out a government that can order their administrator',
   t.after(() => other.stop());
   const key = JSON.parse(succeeded(await anyCaller(other)('kms:CreateKey', {}))).KeyMetadata.Arn;
   const level = async (who: string): Promise<string> =>
-    JSON.parse((await other.custody('ask', who, key, '--json', '--what-if', 'own-hsms', 'disconnected')).stdout).Level;
+    JSON.parse(
+      (await other.custody('ask', who, key, '--json', '--what-if', 'own-hsms', 'disconnected')).stdout,
+    ).Level;
   assert.deepEqual([await level('provider'), await level('US government')], ['only-through', 'for-now']);
 });

@@ -44,7 +44,10 @@ test('the tour gives the documented results, and leaves only an HTML page', {
     rowsIn(readFileSync(join(root, page), 'utf8'), /^\| \d \|/, / ?\| ?/),
     stdout,
   );
-  assert.match(stdout, /tries alone and is refused.*4 reads in CloudTrail.*check of the log fails.*Only way 8/s);
+  assert.match(
+    stdout,
+    /tries alone and is refused.*4 reads in CloudTrail.*check of the log fails.*Only way 8/s,
+  );
   assert.ok(stdout.split('\n').length <= 60, stdout);
   assert.doesNotMatch(stdout, /Exception|Error/);
 

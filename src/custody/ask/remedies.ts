@@ -268,7 +268,10 @@ const moves = {
 /** Returns the remedy that encrypts the data again in another way. */
 export function moveTo(id: keyof typeof moves, situation: Situation): Remedy {
   const isNew = wayNamed(situation.found.name) !== undefined;
-  const copying = id === 'own-server' ? [MOVE_TO_OWN_SERVER, ...ERASE_OBJECTS, ...replaceBackups(situation.collected)] : moveData(situation);
+  const copying =
+    id === 'own-server'
+      ? [MOVE_TO_OWN_SERVER, ...ERASE_OBJECTS, ...replaceBackups(situation.collected)]
+      : moveData(situation);
   return {
     what: moves[id][isNew ? 1 : 0],
     steps: [...ways[id].steps, ...(isNew ? [] : copying)],
