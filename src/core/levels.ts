@@ -65,7 +65,8 @@ export const isSafe = (level: Level): boolean => level === 'only-through' || lev
 
 /** The parts of a verdict that decide its level. The cells of the JSON report have this shape. */
 export interface LeveledVerdict {
-  readonly answer: 'alone' | 'needs' | 'nobody on record' | 'not known';
+  /** Only `alone` and `not known` matter here. */
+  readonly answer: string;
   readonly ways: readonly { readonly brings: 'locked copy' | 'part' | 'nothing' }[];
   /** Set if a way needs an unknown party. */
   readonly notKnown?: true;
