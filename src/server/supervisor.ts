@@ -75,6 +75,9 @@ const FRONT_FLAGS = [
   '--disable-sigusr1',
   // Under load, V8's own limit can stay so close to the front's 40 MiB that it marks the whole heap every two seconds.
   '--initial-old-space-size=128',
+  // On a large machine, V8 lets the heap grow to four times what is live, and gives each thread 128 MiB for new objects.
+  '--heap-growing-percent=50',
+  '--max-semi-space-size=16',
 ];
 
 /** Starts the engines and the front. Throws SealError, before starting either, if the seal cannot be used. */

@@ -32,7 +32,8 @@ export interface RowsOptions {
 }
 
 const CACHE_ROWS = 100_000;
-const CACHE_BYTES = 64 * 1024 * 1024;
+/** This holds about 14,000 KMS keys, which take four times as much in memory. */
+const CACHE_BYTES = 16 * 1024 * 1024;
 /** Entries of the change feed read at once. */
 const FEED = 1000;
 

@@ -45,6 +45,9 @@ export const materialRowId = (
   materialId: string,
 ): string => `${accountRegionPrefix(key)}${key.id}/${materialId}`;
 
+/** A small Buffer keeps its whole pool of 64 KiB alive, so a cached handle has copies. */
+const unpooled = (bytes: Buffer): Buffer => Buffer.alloc(bytes.length, bytes);
+
 /** Resolves key material to the handles that backends accept, synchronously if its row is cached. */
 export class Materials {
   readonly #rows: Rows;
@@ -106,8 +109,8 @@ export class Materials {
       backend: 'engine',
       keyArn: arnOf(key),
       materialId,
-      binding: encodeBinding(materialBinding(key, materialId)),
-      token: Buffer.from(stored.value.token, 'base64'),
+      binding: unpooled(encodeBinding(materialBinding(key, materialId))),
+      token: unpooled(Buffer.from(stored.value.token, 'base64')),
     };
     const handle = key.origin === 'EXTERNAL_KEY_STORE' ? withExternalKey(key, inEngine) : inEngine;
     this.#handles.set(stored.value, handle);

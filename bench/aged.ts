@@ -1,0 +1,216 @@
+/**
+ * Shows that an old, large server starts, rotates its domain key, erases a key, takes a snapshot and answers a custody
+ * question in bounded memory, without holding up reads. It runs on Linux, and on SQLite.
+ * Usage: npm run bench:aged -- [--calls N] [--objects N] [--keys N] [--seconds N]
+ *
+ * The first run fills a data folder in bench/.cache, and later runs use it again. With the defaults it takes about 6 GB,
+ * and as much again for the snapshot. It fails if the front needs 512 MiB, a use of a key or a read of an object takes a
+ * second, or Encrypt costs 10 % more CPU time than on a new server.
+ */
+import { constants, createPublicKey, publicEncrypt, randomBytes, randomInt } from 'node:crypto';
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { Agent } from 'node:http';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
+import { callOperator } from '../src/cli/operator-client.ts';
+import { lockholm } from '../test/support/command-line.ts';
+import { startProcess, type TestServer } from '../test/support/server.ts';
+import { credentialsIn } from './contenders/lockholm.ts';
+import { peakMib } from './cpu.ts';
+import { addPastCalls } from './filler.ts';
+import { measureTurn, spanOf } from './measure.ts';
+import { benchPath } from './paths.ts';
+import { call, type Input, kmsRequest, s3Message, send, type Target, textIn } from './requests.ts';
+import { median } from './results.ts';
+
+const { values } = parseArgs({
+  options: {
+    calls: { type: 'string', default: '100000000' },
+    objects: { type: 'string', default: '1000000' },
+    keys: { type: 'string', default: '100000' },
+    seconds: { type: 'string', default: '5' },
+  },
+});
+const [calls, objects, keys] = [Number(values.calls), Number(values.objects), Number(values.keys)];
+const LIMITS = { mib: 512, waitMs: 1000, cpuRatio: 1.1 };
+const CONNECTIONS = 64;
+const ROUNDS = 5;
+const folder = benchPath('.cache', `aged-${calls}-${objects}-${keys}`);
+const [data, record] = [join(folder, 'data'), join(folder, 'keys.json')];
+const agent = new Agent({ keepAlive: true });
+const content = randomBytes(100);
+
+const targetOf = (server: TestServer): Target => ({
+  port: Number(new URL(server.endpoint).port),
+  credentials: credentialsIn(server.data),
+  agent,
+});
+const s3 = async (target: Target, method: string, path: string, body = Buffer.alloc(0)) =>
+  (await send(target, s3Message(method, path), body)).toArray();
+const createKey = async (target: Target, input: Input = {}) =>
+  textIn(((await call(target, 'CreateKey', input)).KeyMetadata as Input).KeyId);
+const encrypt = (KeyId: string | undefined) => ({ KeyId, Plaintext: content.toString('base64') });
+
+function report(line: string, isWithinLimits: boolean): void {
+  console.log(`${line}${isWithinLimits ? '' : ': OVER THE LIMIT'}`);
+  if (!isWithinLimits) process.exitCode = 1;
+}
+
+async function withServer(work: (server: TestServer) => Promise<unknown>): Promise<void> {
+  const server = await startProcess({ data, args: ['--key-quota', String(keys + 1000)] });
+  await work(server).finally(() => server.stop());
+}
+
+async function repeatMany(what: string, count: number, work: (index: number) => Promise<unknown>) {
+  let next = 0;
+  const connection = async () => {
+    while (next < count) {
+      if (next % 50_000 === 0) console.error(`${what}: ${next} of ${count}`);
+      await work(next++);
+    }
+  };
+  await Promise.all(Array.from({ length: CONNECTIONS }, connection));
+}
+
+async function fill(): Promise<void> {
+  rmSync(folder, { recursive: true, force: true });
+  mkdirSync(folder, { recursive: true });
+  await withServer(() => callOperator(data, 'CreateCheckpoint', {}));
+  await addPastCalls(data, calls);
+  await withServer(async (server) => {
+    const target = targetOf(server);
+    const keyIds: string[] = [];
+    await repeatMany('Creating keys', keys, async () => keyIds.push(await createKey(target)));
+    await repeatMany('Using keys', keys, (index) =>
+      call(target, 'GenerateDataKey', { KeyId: keyIds[index], KeySpec: 'AES_256' }),
+    );
+    await s3(target, 'PUT', '/aged');
+    await repeatMany('Storing objects', objects, (index) => s3(target, 'PUT', `/aged/${index}`, content));
+    report(`filling: the front needed ${peakMib(server.pid)} MiB`, peakMib(server.pid) < LIMITS.mib);
+    writeFileSync(record, JSON.stringify(keyIds));
+  });
+}
+
+/** Runs a step while three clients use random keys, read random objects and write one. Reports their longest waits. */
+async function measureStep(
+  server: TestServer,
+  keyIds: readonly string[],
+  name: string,
+  step: () => Promise<unknown>,
+) {
+  const target = targetOf(server);
+  const began = performance.now();
+  let isRunning = true;
+  const longestWait = async (work: () => Promise<unknown>) => {
+    let longest = 0;
+    for (; isRunning || longest === 0; await delay(10)) {
+      const sent = performance.now();
+      await work();
+      longest = Math.max(longest, Math.ceil(performance.now() - sent));
+    }
+    return longest;
+  };
+  const [use, read, change] = await Promise.all([
+    longestWait(() => call(target, 'Encrypt', encrypt(keyIds[randomInt(keys)]))),
+    longestWait(() => s3(target, 'GET', `/aged/${randomInt(objects)}`)),
+    longestWait(() => s3(target, 'PUT', '/aged/changed', content)),
+    step().finally(() => {
+      isRunning = false;
+    }),
+  ]);
+  const [seconds, mib] = [(performance.now() - began) / 1000, peakMib(server.pid)];
+  report(
+    `${name}: ${seconds.toFixed(1)} s, ${mib} MiB so far; longest waits: key ${use} ms, read ${read} ms, change ${change} ms`,
+    mib < LIMITS.mib && Math.max(use, read) < LIMITS.waitMs,
+  );
+}
+
+async function rotateDomainKey(): Promise<void> {
+  await callOperator(data, 'RotateDomainKey', {});
+  while ((await callOperator(data, 'DescribeDomain', {})).Rotation !== undefined) await delay(500);
+}
+
+/** Deleting imported material erases it before the call is answered, as the deletion of a key does days later. */
+async function eraseKey(target: Target): Promise<void> {
+  const KeyId = await createKey(target, { Origin: 'EXTERNAL' });
+  const wrapping = { KeyId, WrappingAlgorithm: 'RSAES_OAEP_SHA_256', WrappingKeySpec: 'RSA_2048' };
+  const { PublicKey, ImportToken } = await call(target, 'GetParametersForImport', wrapping);
+  const key = createPublicKey({ key: Buffer.from(textIn(PublicKey), 'base64'), format: 'der', type: 'spki' });
+  const wrapped = publicEncrypt(
+    { key, padding: constants.RSA_PKCS1_OAEP_PADDING, oaepHash: 'sha256' },
+    randomBytes(32),
+  );
+  const material = {
+    EncryptedKeyMaterial: wrapped.toString('base64'),
+    ExpirationModel: 'KEY_MATERIAL_DOES_NOT_EXPIRE',
+  };
+  await call(target, 'ImportKeyMaterial', { KeyId, ImportToken, ...material });
+  await call(target, 'DeleteImportedKeyMaterial', { KeyId });
+}
+
+async function takeSnapshot(): Promise<void> {
+  const { BackupId, Path } = await callOperator(data, 'CreateBackup', {
+    Path: join(folder, `snapshot-${Date.now()}`),
+  });
+  for (let status = 'Running'; status !== 'Complete'; await delay(500)) {
+    status =
+      (await callOperator(data, 'ListBackups', {})).Backups.find((each) => each.BackupId === BackupId)
+        ?.Status ?? '';
+    if (status === 'Failed') throw new Error(`the snapshot ${Path} has failed`);
+  }
+  rmSync(Path, { recursive: true });
+}
+
+async function askCustody(target: Target, KeyId: string | undefined): Promise<void> {
+  const arn = textIn(((await call(target, 'DescribeKey', { KeyId })).KeyMetadata as Input).Arn);
+  const { code, stderr } = await lockholm(['custody', 'report', arn, '--data', data]);
+  if (code !== 0) throw new Error(stderr);
+}
+
+async function compareEncrypt(aged: TestServer, KeyId: string | undefined): Promise<void> {
+  const fresh = await startProcess();
+  const turn = async (server: TestServer, key: string | undefined) => {
+    const target = targetOf(server);
+    const requests = [{ bytes: (await kmsRequest(target, 'Encrypt', encrypt(key))).toString('base64') }];
+    const plan = {
+      ...spanOf(Number(values.seconds)),
+      host: '127.0.0.1',
+      port: target.port,
+      connections: CONNECTIONS,
+    };
+    const result = await measureTurn('load.ts', { ...plan, requests }, { server: server.pid });
+    if (result.errors > 0) throw new Error(`a call failed: ${result.firstError}`);
+    return result.requestsPerCpuSecond ?? Number.NaN;
+  };
+  try {
+    const [freshKey, ratios] = [await createKey(targetOf(fresh)), [] as number[]];
+    for (let round = 0; round <= ROUNDS; round += 1)
+      ratios.push((await turn(fresh, freshKey)) / (await turn(aged, KeyId)));
+    // The first round only warms up.
+    const [ratio, mib] = [median(ratios.slice(1)), peakMib(aged.pid)];
+    report(
+      `Encrypt: ${ratio.toFixed(2)} times the CPU time of a new server, ${mib} MiB so far`,
+      ratio <= LIMITS.cpuRatio && mib < LIMITS.mib,
+    );
+  } finally {
+    await fresh.stop();
+  }
+}
+
+if (!existsSync(record)) await fill();
+const keyIds: readonly string[] = JSON.parse(readFileSync(record, 'utf8'));
+const began = performance.now();
+await withServer(async (server) => {
+  const target = targetOf(server);
+  console.log(`${calls} past calls, ${objects} objects, ${keys} keys`);
+  console.log(`start: ${((performance.now() - began) / 1000).toFixed(1)} s, ${peakMib(server.pid)} MiB`);
+  const measure = measureStep.bind(undefined, server, keyIds);
+  await measure('rotation of the domain key', rotateDomainKey);
+  await measure('erasure of a key', () => eraseKey(target));
+  await measure('snapshot', takeSnapshot);
+  await measure('custody question', () => askCustody(target, keyIds[0]));
+  await measure('checkpoint', () => callOperator(data, 'CreateCheckpoint', {}));
+  await compareEncrypt(server, keyIds[0]);
+}).finally(() => agent.destroy());
+console.error(`The data stays in ${folder}. Delete it to fill it again.`);
