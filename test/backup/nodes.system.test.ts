@@ -93,7 +93,7 @@ async function addKeys(server: TestServer): Promise<void> {
   checks.push(async (later) =>
     assert.deepEqual(Buffer.from((await kms(later).decrypt({ CiphertextBlob })).Plaintext ?? []), Plaintext),
   );
-  // This anchors the rows. It may fail while a leader is replaced, but a false alarm fails the server's stop.
+  // A checkpoint may fail while a leader is replaced, but a false alarm fails the server's stop.
   await checkpoint(server).catch(() => undefined);
   const KeyId = await create();
   await client.disableKey({ KeyId });
