@@ -6,7 +6,7 @@
  * counts twice. A node that finds another's snapshot forgets its own values, and continues from there.
  *
  * A question that needs a damaged page fails. The next save derives the keys of that page from the journal again. If
- * retention has removed entries, the reducers are told of a gap, so that nothing reads as if it had never happened.
+ * retention has removed entries, the reducers record a gap, so that nothing reads as if it had never happened.
  */
 import type { Clock } from '../../../core/clock.ts';
 import { assertDefined } from '../../../core/ids.ts';
