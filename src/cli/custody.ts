@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import { registerAsk } from './custody/ask.ts';
 import { registerCompare } from './custody/compare.ts';
+import { registerAws } from './custody/aws.ts';
 import { registerDeclare } from './custody/declare.ts';
 import { registerExplain } from './custody/explain.ts';
 import { registerLaw } from './custody/law.ts';
@@ -15,6 +16,7 @@ export function registerCustody(program: Command): void {
   registerCompare(custody);
   registerAsk(custody);
   registerReport(custody);
+  registerAws(custody);
   registerVerify(custody);
   registerDeclare(custody);
   registerLaw(custody);

@@ -1,0 +1,83 @@
+import { readFile, writeFile } from 'node:fs/promises';
+import { leastPolicy, policyWarning } from '../../../custody/aws/collect/least-policy.ts';
+import { Recording, RecordingError } from '../../../custody/aws/collect/recording.ts';
+import { type AccountSurvey, RegionError, surveyAccount } from '../../../custody/aws/collect/survey.ts';
+import { demoRecording } from '../../../custody/aws/demo.ts';
+import { findingKinds } from '../../../custody/aws/judge/findings.ts';
+import {
+  type AwsCheck,
+  type AwsReport,
+  buildAwsReport,
+  parseAwsCheck,
+  runAwsCheck,
+} from '../../../custody/aws/judge/report.ts';
+import { awsCsv } from '../../../custody/aws/render/csv.ts';
+import { awsPage } from '../../../custody/aws/render/page.ts';
+import { levelStyles } from '../../../custody/levels.ts';
+import { EXIT_USAGE, Failure } from '../../failure.ts';
+import { printJson, printLines, printNotice } from '../../output.ts';
+import type { LiveOptions } from './live.ts';
+import { awsSummary } from './summary.ts';
+
+export interface AwsOptions extends LiveOptions {
+  readonly html?: string;
+  readonly csv?: string;
+  readonly json?: true;
+  readonly save?: string;
+  readonly from?: string;
+  readonly demo?: true;
+  readonly failIf?: readonly string[];
+  readonly printPolicy?: true;
+}
+
+/** The files name an account's weak spots. */
+const PRIVATE = { mode: 0o600 };
+const PIPE_WIDTH = 100;
+
+export async function runAws(options: AwsOptions): Promise<void> {
+  if (options.printPolicy) {
+    printJson(leastPolicy());
+    return printNotice(`Warning: ${policyWarning}`);
+  }
+  const checks = new Map((options.failIf ?? []).map((text) => [text, requireCheck(text)]));
+  const { recording, surveys } = await examine(options).catch((error: unknown) => {
+    if (error instanceof RecordingError) throw new Failure(`${options.from}: ${error.message}`, EXIT_USAGE);
+    throw error instanceof RegionError ? new Failure(error.message, EXIT_USAGE) : error;
+  });
+  const report = buildAwsReport(recording.head, surveys);
+  if (options.json) printJson(report);
+  else printLines(awsSummary(report, process.stdout.columns ?? PIPE_WIDTH));
+  if (options.save) await writeFile(options.save, await recording.format(), PRIVATE);
+  if (options.html) await writeFile(options.html, awsPage(report), PRIVATE);
+  if (options.csv) await writeFile(options.csv, awsCsv(report), PRIVATE);
+  if (checks.size > 0) enforce(report, checks);
+  else if (report.level && !report.isDemo) process.exitCode = levelStyles[report.level].exitCode;
+}
+
+function requireCheck(text: string): AwsCheck {
+  const check = parseAwsCheck(text);
+  if (check) return check;
+  throw new Failure(`--fail-if takes for-ever, for-now, or one of ${findingKinds.join(', ')}.`, EXIT_USAGE);
+}
+
+async function examine(
+  options: AwsOptions,
+): Promise<{ recording: Recording; surveys: readonly AccountSurvey[] }> {
+  if (!options.demo && !options.from) return (await import('./live.ts')).examineLive(options);
+  const recording = options.from ? Recording.parse(await readFile(options.from, 'utf8')) : demoRecording();
+  const surveys = await Promise.all(
+    recording.head.accounts.map((account) => surveyAccount(recording, account)),
+  );
+  return { recording, surveys };
+}
+
+function enforce(report: AwsReport, checks: ReadonlyMap<string, AwsCheck>): void {
+  const byCode = Map.groupBy(checks, ([, check]) => runAwsCheck(report, check));
+  for (const [code, words] of [
+    [3, 'A condition is met'],
+    [4, 'Not everything could be examined, so this cannot be excluded'],
+  ] as const) {
+    const failed = byCode.get(code);
+    if (failed) throw new Failure(`${words}: ${failed.map(([text]) => text).join(', ')}.`, code);
+  }
+}

@@ -1,0 +1,83 @@
+/** The report on AWS accounts in at most 30 lines, whatever the accounts contain. */
+import { type AwsFinding, findingKinds, findingRows } from '../../../custody/aws/judge/findings.ts';
+import { type AwsReport, countProtections } from '../../../custody/aws/judge/report.ts';
+import {
+  answerReason,
+  answerWords,
+  count,
+  DEMO,
+  dataText,
+  groupGaps,
+  nextStep,
+  QUESTION,
+  scopeText,
+} from '../../../custody/aws/render/words.ts';
+import { levelWords } from '../../../custody/levels.ts';
+import { paragraph, textTable, wrapText } from '../../text-layout.ts';
+
+const MOST_LINES = 30;
+const [NARROWEST, WIDEST] = [80, 120];
+
+export function awsSummary(report: AwsReport, columns: number): readonly string[] {
+  const width = Math.min(Math.max(columns, NARROWEST), WIDEST);
+  const head = [
+    report.isDemo ? `${DEMO} It is examined as a real one would be.` : scopeText(report),
+    QUESTION,
+    ...paragraph(`${answerWords(report)}. ${answerReason(report)}`, width),
+    ...protectionLines(report, width),
+    '',
+  ];
+  const foot = [
+    '',
+    ...clamp(wrapText(`Next: ${nextStep(report)}`, width), 2),
+    ...clamp(wrapText(gapsText(report), width), 2),
+    'For evidence, remedies, prices and sources: --html FILE',
+  ];
+  return [...head, ...findingLines(report, width, MOST_LINES - head.length - foot.length), ...foot];
+}
+
+const clamp = (lines: readonly string[], most: number): readonly string[] =>
+  lines.length <= most ? lines : [...lines.slice(0, most - 1), `${lines[most - 1]} …`];
+
+function protectionLines(report: AwsReport, width: number): readonly string[] {
+  const rows = countProtections(report).map(
+    ({ name, resources, possible, ifStatementsHold: [worst = possible] }) => [
+      name,
+      String(resources),
+      levelWords(possible),
+      levelWords(worst),
+    ],
+  );
+  const head = ['Protection', 'Resources', 'Technically possible', "If AWS's statements hold"];
+  return rows.length === 0 ? [] : ['', ...textTable([head, ...rows], width + 2, 0)];
+}
+
+/** Each kind has at least one line. The spare lines go to the most important kinds. */
+function findingLines({ findings, mayHide }: AwsReport, width: number, lines: number): readonly string[] {
+  const byKind = Map.groupBy(findings, ({ kind }) => kind);
+  const example = (first: AwsFinding) =>
+    `${first.text} ${dataText(first, 2)} ${first.kind === 'cheap-way' ? 'This is evidence, not proof.' : ''}`.trim();
+  const texts = [...byKind].map(
+    ([kind, all]) => `${findingRows[kind].title} (${all.length}): ${all.slice(0, 1).map(example)}`,
+  );
+  for (const [words, isHidden] of [
+    ['None found', false],
+    ['Not known', true],
+  ] as const) {
+    const kinds = findingKinds.filter((kind) => !byKind.has(kind) && mayHide.includes(kind) === isHidden);
+    if (kinds.length > 0)
+      texts.push(`${words}: ${kinds.map((kind) => findingRows[kind].title.toLowerCase()).join('; ')}.`);
+  }
+  let spare = lines - texts.length;
+  return texts.flatMap((text) => {
+    const shown = clamp(wrapText(text, width - 2), 1 + Math.min(spare, 3));
+    spare -= shown.length - 1;
+    return shown;
+  });
+}
+
+function gapsText({ gaps }: AwsReport): string {
+  const [first] = groupGaps(gaps);
+  const always = 'Not examined: single objects, other services, some ways of sharing';
+  return first ? `${always}, and ${count(gaps.length, 'gap')}. ${first[0]}.` : `${always}.`;
+}

@@ -1,0 +1,85 @@
+/** Examines S3 buckets. One call lists those of all Regions, and each bucket is then examined in its own. */
+import { byType, defineKind, type FoundResource, keyOr, type Named } from './kind.ts';
+import { type Opening, policyOpenings, toAccounts, toEverybody, toParty } from './outsiders.ts';
+import type { Scope } from './scope.ts';
+
+const READS = ['s3:GetObject', 's3:GetObjectVersion'];
+
+export async function examineBuckets(home: Scope): Promise<readonly FoundResource[]> {
+  // S3 names the Regions only if the request has a parameter.
+  const { Buckets = [] } = (await home.call('s3:ListBuckets', { MaxBuckets: 1000 })) ?? {};
+  const located = await Promise.all(
+    Buckets.map(async ({ Name, BucketRegion }) => ({
+      Name,
+      region: BucketRegion ?? (await locate(home, Name)),
+    })),
+  );
+  const { only } = home.account;
+  const names = new Set(Buckets.map(({ Name }) => Name));
+  const found = [...Map.groupBy(located, ({ region }) => region)]
+    .filter(([region]) => only.length === 0 || only.includes(region))
+    .map(([region, buckets]) => bucketKind(buckets, names)(home.about(undefined, region)));
+  return (await Promise.all(found)).flat();
+}
+
+async function locate(home: Scope, Bucket: string | undefined): Promise<string> {
+  const answer = Bucket ? await home.call('s3:GetBucketLocation', { Bucket }) : undefined;
+  if (answer === undefined) return home.region;
+  return answer.LocationConstraint === 'EU' ? 'eu-west-1' : answer.LocationConstraint || 'us-east-1';
+}
+
+const bucketKind = (buckets: readonly { Name: string | undefined }[], own: ReadonlySet<string | undefined>) =>
+  defineKind({
+    kind: 'S3 bucket',
+    covers: 'new objects by default',
+    list: async () => buckets,
+    name: ({ Name }) => Name,
+    arn: (name, { account }) => `arn:${account.partition}:s3:::${name}`,
+    async key(_, { name, scope }) {
+      const answer = await scope.call('s3:GetBucketEncryption', { Bucket: name });
+      const rules = answer?.ServerSideEncryptionConfiguration?.Rules ?? [];
+      const [rule = {}] = rules.flatMap((each) => each.ApplyServerSideEncryptionByDefault ?? []);
+      const key = keyOr(rule.KMSMasterKeyID, 'aws-managed');
+      return byType(rule.SSEAlgorithm, { AES256: 'aws-owned', 'aws:kms': key, 'aws:kms:dsse': key });
+    },
+    openings: async (_, bucket) => [...(await byPolicyOrAcl(bucket)), ...(await byReplication(bucket, own))],
+  });
+
+async function byPolicyOrAcl({ name: Bucket, arn, scope }: Named): Promise<readonly Opening[]> {
+  const { Policy } = (await scope.call('s3:GetBucketPolicy', { Bucket })) ?? {};
+  const { Owner, Grants = [] } = (await scope.call('s3:GetBucketAcl', { Bucket })) ?? {};
+  const byPolicy = policyOpenings(scope, Policy, { arn: `${arn}/`, actions: READS });
+  const byAcl = Grants.flatMap(({ Grantee: { ID, URI = '' } = {}, Permission = 'a permission' }) => {
+    const by = `its ACL (${Permission})`;
+    if (/\/(?:All|Authenticated)Users$/.test(URI)) return toEverybody(by);
+    return ID && ID !== Owner?.ID ? toParty(`the canonical user ${ID}`, by) : [];
+  });
+  if (![...byPolicy, ...byAcl].some(({ isPublic }) => isPublic)) return [...byPolicy, ...byAcl];
+  const block =
+    (await scope.call('s3:GetPublicAccessBlock', { Bucket }))?.PublicAccessBlockConfiguration ?? {};
+  // The way stays a finding, because it opens as soon as the block is lifted.
+  const blocked = (isBlocked: boolean | undefined) => (opening: Opening) =>
+    isBlocked && opening.isPublic && !opening.doubt
+      ? { ...opening, doubt: 'if the block on public access is lifted' }
+      : opening;
+  return [
+    ...byPolicy.map(blocked(block.RestrictPublicBuckets)),
+    ...byAcl.map(blocked(block.IgnorePublicAcls)),
+  ];
+}
+
+async function byReplication(
+  { name, scope }: Named,
+  own: ReadonlySet<string | undefined>,
+): Promise<readonly Opening[]> {
+  const answer = await scope.call('s3:GetBucketReplication', { Bucket: name });
+  return (answer?.ReplicationConfiguration?.Rules ?? []).flatMap(
+    ({ Destination: { Bucket = '', Account } = {} }) => {
+      const target = Bucket.split(':').at(-1);
+      if (Account) return toAccounts(scope, [Account], 'replication');
+      return own.has(target)
+        ? []
+        : toParty(`the owner of the bucket ${target}`, 'replication', 'unless it is yours');
+    },
+  );
+}

@@ -1,0 +1,341 @@
+/** Every call that examines an account, with the fields that are kept of its answer. No other call can be made. */
+import type { commands } from './commands.ts';
+import type { Fields, FieldsOf, Kept } from './fields.ts';
+
+export type CallName = keyof typeof commands;
+type Command<Name extends CallName> = InstanceType<(typeof commands)[Name]>;
+export type CallInput<Name extends CallName> = Command<Name>['input'];
+type Output<Name extends CallName> = Awaited<
+  ReturnType<ReturnType<Command<Name>['resolveMiddleware']>>
+>['output'];
+export type CallResult<Name extends CallName> = Kept<(typeof calls)[Name]['keep']>;
+
+/** The part of the report that is incomplete if a call fails. */
+export type Topic = 'keys' | 'hsms' | 'data' | 'access';
+
+interface CallRow<Name extends CallName> {
+  readonly topic: Topic;
+  readonly keep: FieldsOf<Output<Name>>;
+  /** The action of IAM that allows the call, if it has another name. */
+  readonly action?: string;
+  /** The members of the request and of the answer that contain the token of the next page. */
+  readonly pages?: readonly [keyof CallInput<Name>, keyof Output<Name>];
+  /** The error by which the service says that the setting does not exist. It counts as an empty answer. */
+  readonly absent?: string;
+  /** Whether AWS omits the fields if there is nothing to report. Otherwise an answer without them is a failure. */
+  readonly mayBeEmpty?: true;
+}
+
+const [text, flag, time] = ['text', 'flag', 'time'] as const;
+const byToken = ['NextToken', 'NextToken'] as const;
+const byLowerToken = ['nextToken', 'nextToken'] as const;
+const byMarker = ['Marker', 'Marker'] as const;
+const byNextMarker = ['Marker', 'NextMarker'] as const;
+
+const policy = { Policy: text } as const;
+const rdsStorage = { StorageEncryptionType: text, KmsKeyId: text } as const;
+const rdsAttributes = [{ AttributeName: text, AttributeValues: [text] }] as const;
+
+export const calls = {
+  'ec2:DescribeRegions': { topic: 'keys', keep: { Regions: [{ RegionName: text }] } },
+  'iam:ListRoles': {
+    topic: 'access',
+    pages: byMarker,
+    keep: { Roles: [{ Arn: text, RoleName: text, AssumeRolePolicyDocument: text }] },
+  },
+
+  'kms:ListKeys': { topic: 'keys', pages: byNextMarker, keep: { Keys: [{ KeyArn: text }] } },
+  'kms:ListAliases': {
+    topic: 'keys',
+    pages: byNextMarker,
+    keep: { Aliases: [{ AliasName: text, TargetKeyId: text }] },
+  },
+  'kms:DescribeKey': {
+    topic: 'keys',
+    keep: {
+      KeyMetadata: {
+        Origin: text,
+        KeyManager: text,
+        KeyState: text,
+        KeySpec: text,
+        CreationDate: time,
+        DeletionDate: time,
+        ValidTo: time,
+        CustomKeyStoreId: text,
+        MultiRegionConfiguration: { PrimaryKey: { Arn: text }, ReplicaKeys: [{ Arn: text }] },
+      },
+    },
+  },
+  'kms:ListKeyRotations': { topic: 'keys', pages: byNextMarker, keep: { Rotations: [{ ValidTo: time }] } },
+  'kms:DescribeCustomKeyStores': {
+    topic: 'hsms',
+    pages: byNextMarker,
+    keep: {
+      CustomKeyStores: [
+        {
+          CustomKeyStoreId: text,
+          CustomKeyStoreName: text,
+          ConnectionState: text,
+          XksProxyConfiguration: { Connectivity: text },
+        },
+      ],
+    },
+  },
+  'kms:GetKeyPolicy': { topic: 'access', keep: policy },
+  'kms:ListGrants': {
+    topic: 'access',
+    pages: byNextMarker,
+    keep: { Grants: [{ GranteePrincipal: text, IssuingAccount: text }] },
+  },
+
+  'cloudhsm:DescribeClusters': {
+    topic: 'hsms',
+    pages: byToken,
+    keep: { Clusters: [{ ClusterId: text, State: text, Hsms: [{ HsmId: text }] }] },
+  },
+  'cloudhsm:DescribeBackups': {
+    topic: 'hsms',
+    pages: byToken,
+    keep: {
+      Backups: [
+        {
+          BackupId: text,
+          BackupArn: text,
+          BackupState: text,
+          ClusterId: text,
+          SourceCluster: text,
+          CreateTimestamp: time,
+        },
+      ],
+    },
+  },
+  'cloudhsm:GetResourcePolicy': { topic: 'access', mayBeEmpty: true, keep: policy },
+  'cloudtrail:LookupEvents': {
+    topic: 'hsms',
+    pages: byToken,
+    keep: {
+      Events: [
+        {
+          EventTime: time,
+          CloudTrailEvent: {
+            $json: {
+              errorCode: text,
+              userIdentity: { arn: text },
+              requestParameters: { keyId: text, clusterId: text },
+            },
+          },
+        },
+      ],
+    },
+  },
+
+  's3:ListBuckets': {
+    topic: 'data',
+    action: 's3:ListAllMyBuckets',
+    pages: ['ContinuationToken', 'ContinuationToken'],
+    keep: { Buckets: [{ Name: text, BucketRegion: text }] },
+  },
+  's3:GetBucketLocation': { topic: 'data', mayBeEmpty: true, keep: { LocationConstraint: text } },
+  's3:GetBucketEncryption': {
+    topic: 'data',
+    action: 's3:GetEncryptionConfiguration',
+    keep: {
+      ServerSideEncryptionConfiguration: {
+        Rules: [{ ApplyServerSideEncryptionByDefault: { SSEAlgorithm: text, KMSMasterKeyID: text } }],
+      },
+    },
+  },
+  's3:GetBucketPolicy': { topic: 'access', absent: 'NoSuchBucketPolicy', keep: policy },
+  's3:GetBucketAcl': {
+    topic: 'access',
+    keep: { Owner: { ID: text }, Grants: [{ Grantee: { ID: text, URI: text }, Permission: text }] },
+  },
+  's3:GetPublicAccessBlock': {
+    topic: 'access',
+    action: 's3:GetBucketPublicAccessBlock',
+    absent: 'NoSuchPublicAccessBlockConfiguration',
+    keep: { PublicAccessBlockConfiguration: { IgnorePublicAcls: flag, RestrictPublicBuckets: flag } },
+  },
+  's3:GetBucketReplication': {
+    topic: 'access',
+    action: 's3:GetReplicationConfiguration',
+    absent: 'ReplicationConfigurationNotFoundError',
+    keep: { ReplicationConfiguration: { Rules: [{ Destination: { Bucket: text, Account: text } }] } },
+  },
+
+  'ec2:DescribeVolumes': {
+    topic: 'data',
+    pages: byToken,
+    keep: { Volumes: [{ VolumeId: text, Encrypted: flag, KmsKeyId: text }] },
+  },
+  'ec2:DescribeSnapshots': {
+    topic: 'data',
+    pages: byToken,
+    keep: { Snapshots: [{ SnapshotId: text, Encrypted: flag, KmsKeyId: text }] },
+  },
+  'ec2:DescribeSnapshotAttribute': {
+    topic: 'access',
+    keep: { CreateVolumePermissions: [{ Group: text, UserId: text }] },
+  },
+
+  'rds:DescribeDBInstances': {
+    topic: 'data',
+    pages: byMarker,
+    keep: { DBInstances: [{ DBInstanceIdentifier: text, StorageEncrypted: flag, ...rdsStorage }] },
+  },
+  'rds:DescribeDBClusters': {
+    topic: 'data',
+    pages: byMarker,
+    keep: { DBClusters: [{ DBClusterIdentifier: text, StorageEncrypted: flag, ...rdsStorage }] },
+  },
+  'rds:DescribeDBSnapshots': {
+    topic: 'data',
+    pages: byMarker,
+    keep: {
+      DBSnapshots: [{ DBSnapshotIdentifier: text, SnapshotType: text, Encrypted: flag, ...rdsStorage }],
+    },
+  },
+  'rds:DescribeDBClusterSnapshots': {
+    topic: 'data',
+    pages: byMarker,
+    keep: {
+      DBClusterSnapshots: [
+        { DBClusterSnapshotIdentifier: text, SnapshotType: text, StorageEncrypted: flag, ...rdsStorage },
+      ],
+    },
+  },
+  'rds:DescribeDBSnapshotAttributes': {
+    topic: 'access',
+    keep: { DBSnapshotAttributesResult: { DBSnapshotAttributes: rdsAttributes } },
+  },
+  'rds:DescribeDBClusterSnapshotAttributes': {
+    topic: 'access',
+    keep: { DBClusterSnapshotAttributesResult: { DBClusterSnapshotAttributes: rdsAttributes } },
+  },
+
+  'dynamodb:ListTables': {
+    topic: 'data',
+    pages: ['ExclusiveStartTableName', 'LastEvaluatedTableName'],
+    keep: { TableNames: [text] },
+  },
+  'dynamodb:DescribeTable': {
+    topic: 'data',
+    keep: { Table: { SSEDescription: { KMSMasterKeyArn: text }, Replicas: [{ KMSMasterKeyId: text }] } },
+  },
+  'dynamodb:GetResourcePolicy': { topic: 'access', absent: 'PolicyNotFoundException', keep: policy },
+
+  'elasticfilesystem:DescribeFileSystems': {
+    topic: 'data',
+    pages: byNextMarker,
+    keep: { FileSystems: [{ FileSystemId: text, Encrypted: flag, KmsKeyId: text }] },
+  },
+  'elasticfilesystem:DescribeFileSystemPolicy': { topic: 'access', absent: 'PolicyNotFound', keep: policy },
+
+  'secretsmanager:ListSecrets': {
+    topic: 'data',
+    pages: byToken,
+    keep: { SecretList: [{ ARN: text, Name: text, KmsKeyId: text }] },
+  },
+  'secretsmanager:ListSecretVersionIds': {
+    topic: 'data',
+    pages: byToken,
+    keep: { Versions: [{ KmsKeyIds: [text] }] },
+  },
+  'secretsmanager:GetResourcePolicy': { topic: 'access', mayBeEmpty: true, keep: { ResourcePolicy: text } },
+  'ssm:DescribeParameters': {
+    topic: 'data',
+    pages: byToken,
+    keep: { Parameters: [{ Name: text, Type: text, KeyId: text }] },
+  },
+
+  'sqs:ListQueues': { topic: 'data', mayBeEmpty: true, pages: byToken, keep: { QueueUrls: [text] } },
+  'sqs:GetQueueAttributes': {
+    topic: 'data',
+    keep: { Attributes: { KmsMasterKeyId: text, SqsManagedSseEnabled: text, ...policy } },
+  },
+  'sns:ListTopics': { topic: 'data', pages: byToken, keep: { Topics: [{ TopicArn: text }] } },
+  'sns:GetTopicAttributes': { topic: 'data', keep: { Attributes: { KmsMasterKeyId: text, ...policy } } },
+  'kinesis:ListStreams': { topic: 'data', pages: byToken, keep: { StreamNames: [text] } },
+  'kinesis:DescribeStreamSummary': {
+    topic: 'data',
+    keep: { StreamDescriptionSummary: { EncryptionType: text, KeyId: text } },
+  },
+  'kinesis:GetResourcePolicy': { topic: 'access', mayBeEmpty: true, keep: policy },
+  'logs:DescribeLogGroups': {
+    topic: 'data',
+    pages: byLowerToken,
+    keep: { logGroups: [{ logGroupName: text, kmsKeyId: text }] },
+  },
+
+  'backup:ListBackupVaults': {
+    topic: 'data',
+    pages: byToken,
+    keep: { BackupVaultList: [{ BackupVaultName: text, EncryptionKeyArn: text, EncryptionKeyType: text }] },
+  },
+  'backup:ListRecoveryPointsByBackupVault': {
+    topic: 'data',
+    pages: byToken,
+    keep: {
+      RecoveryPoints: [
+        { RecoveryPointArn: text, IsEncrypted: flag, EncryptionKeyArn: text, EncryptionKeyType: text },
+      ],
+    },
+  },
+  'backup:GetBackupVaultAccessPolicy': { topic: 'access', absent: 'ResourceNotFoundException', keep: policy },
+
+  'ecr:DescribeRepositories': {
+    topic: 'data',
+    pages: byLowerToken,
+    keep: {
+      repositories: [
+        { repositoryName: text, encryptionConfiguration: { encryptionType: text, kmsKey: text } },
+      ],
+    },
+  },
+  'ecr:GetRepositoryPolicy': {
+    topic: 'access',
+    absent: 'RepositoryPolicyNotFoundException',
+    keep: { policyText: text },
+  },
+  'lambda:ListFunctions': {
+    topic: 'data',
+    pages: byNextMarker,
+    keep: { Functions: [{ FunctionName: text, KMSKeyArn: text }] },
+  },
+  'lambda:GetPolicy': { topic: 'access', absent: 'ResourceNotFoundException', keep: policy },
+  'eks:ListClusters': { topic: 'data', pages: byLowerToken, keep: { clusters: [text] } },
+  'eks:DescribeCluster': {
+    topic: 'data',
+    keep: { cluster: { version: text, encryptionConfig: [{ provider: { keyArn: text } }] } },
+  },
+
+  'redshift:DescribeClusters': {
+    topic: 'data',
+    pages: byMarker,
+    keep: { Clusters: [{ ClusterIdentifier: text, Encrypted: flag, KmsKeyId: text }] },
+  },
+  'elasticache:DescribeReplicationGroups': {
+    topic: 'data',
+    pages: byMarker,
+    keep: { ReplicationGroups: [{ ReplicationGroupId: text, StorageEncryptionType: text, KmsKeyId: text }] },
+  },
+  'es:ListDomainNames': { topic: 'data', keep: { DomainNames: [{ DomainName: text }] } },
+  'es:DescribeDomain': {
+    topic: 'data',
+    keep: {
+      DomainStatus: { AccessPolicies: text, EncryptionAtRestOptions: { Enabled: flag, KmsKeyId: text } },
+    },
+  },
+} as const satisfies { readonly [Name in CallName]: CallRow<Name> };
+
+/** Returns the row of a call, with the same type for every call. */
+export const callRow = (name: CallName): AnyCallRow => calls[name];
+
+interface AnyCallRow {
+  readonly topic: Topic;
+  readonly keep: Fields;
+  readonly action?: string;
+  readonly pages?: readonly [request: string, answer: string];
+  readonly absent?: string;
+  readonly mayBeEmpty?: true;
+}

@@ -1,0 +1,143 @@
+/** Connects to AWS with its own SDK, which finds credentials, endpoints and partitions, and retries throttled calls. */
+import { AssumeRoleCommand, GetCallerIdentityCommand, STSClient } from '@aws-sdk/client-sts';
+import { fromIni } from '@aws-sdk/credential-provider-ini';
+import { messageOf } from '../../../core/errors.ts';
+import { TaskQueue } from '../../../core/task-queue.ts';
+import { clients, commands } from './commands.ts';
+import { type AwsAccount, type AwsRequest, errorName, type SendToAws } from './recording.ts';
+
+export interface SignIn {
+  /** If it is undefined, the SDK's standard chain finds the credentials. */
+  readonly profile: string | undefined;
+  /** A role to assume with those credentials. */
+  readonly role: string | undefined;
+  readonly regions: readonly string[];
+}
+
+export interface AwsConnection {
+  readonly account: AwsAccount;
+  readonly send: SendToAws;
+  close(): void;
+}
+
+/** Signing in failed. The message is one sentence. */
+export class SignInError extends Error {
+  override readonly name = 'SignInError';
+}
+
+type Credentials = STSClient['config']['credentials'];
+
+/** The SDK's clients differ only in the types of their commands, which calls.ts checks. */
+interface Client {
+  send(command: unknown): Promise<unknown>;
+  destroy(): void;
+}
+
+/** The calls in flight for each service and Region. The account's own programs share its rate limits. */
+const LANES = 4;
+const ATTEMPTS = 5;
+const RENEW_BEFORE_MS = 600_000;
+
+const settings = ({ profile }: SignIn) => ({
+  ...(profile !== undefined && { profile }),
+  ...(!process.env.AWS_MAX_ATTEMPTS && { maxAttempts: ATTEMPTS }),
+  retryMode: 'adaptive',
+  requestHandler: { connectionTimeout: 10_000, requestTimeout: 60_000, throwOnRequestTimeout: true },
+});
+
+/** Finds the account of the credentials. Rejects with SignInError. */
+export async function connectToAws(signIn: SignIn): Promise<AwsConnection> {
+  const home = signIn.regions[0] ?? (await configuredRegion(signIn));
+  try {
+    const credentials = findCredentials(signIn, home);
+    const config = { ...settings(signIn), credentials };
+    const { Account: id, Arn = '' } = await new STSClient({ ...config, region: home }).send(
+      new GetCallerIdentityCommand(),
+    );
+    const partition = Arn.split(':')[1];
+    if (!id || !partition) throw new Error('STS named no account');
+    return { account: { id, partition, home, only: signIn.regions }, ...openClients(config) };
+  } catch (error) {
+    throw new SignInError(explain(error, signIn, home), { cause: error });
+  }
+}
+
+const configuredRegion = (signIn: SignIn): Promise<string> =>
+  new STSClient(settings(signIn)).config.region().catch(() => process.env.AWS_DEFAULT_REGION || 'us-east-1');
+
+function findCredentials(signIn: SignIn, region: string): Credentials {
+  const { profile, role } = signIn;
+  // After a misspelt profile, the standard chain would continue with the machine's role, and so with another account.
+  const named = profile !== undefined && { credentials: fromIni({ profile, clientConfig: { region } }) };
+  const sts = new STSClient({ ...settings(signIn), region, ...named });
+  if (role === undefined) return sts.config.credentials;
+  const assume = async () => {
+    const { Credentials: session } = await sts.send(
+      new AssumeRoleCommand({ RoleArn: role, RoleSessionName: 'lockholm-custody' }),
+    );
+    const {
+      AccessKeyId = '',
+      SecretAccessKey = '',
+      SessionToken = '',
+      Expiration = new Date(),
+    } = session ?? {};
+    return {
+      accessKeyId: AccessKeyId,
+      secretAccessKey: SecretAccessKey,
+      sessionToken: SessionToken,
+      expiration: Expiration,
+    };
+  };
+  // Each client asks for credentials, and all share one session.
+  const queue = new TaskQueue();
+  let current: Awaited<ReturnType<typeof assume>> | undefined;
+  return () =>
+    queue.run(async () => {
+      if (!current || current.expiration.getTime() - Date.now() < RENEW_BEFORE_MS) current = await assume();
+      return current;
+    });
+}
+
+function openClients(config: object): Pick<AwsConnection, 'send' | 'close'> {
+  const open = new Map<string, { readonly client: Client; sent: number }>();
+  const lanes = new TaskQueue();
+  const send = ({ call, region, input }: AwsRequest) => {
+    const service = call.slice(0, call.indexOf(':')) as keyof typeof clients;
+    const place = `${service} ${region}`;
+    const entry = open.getOrInsertComputed(place, () => {
+      // A queue's URL comes from an answer, and must not choose where signed requests go.
+      const own = { ...config, region, useQueueUrlAsEndpoint: false, forcePathStyle: hasOwnEndpoint() };
+      return { client: new clients[service](own) as Client, sent: 0 };
+    });
+    const command = new (commands[call] as new (input: object) => unknown)(input);
+    // CloudTrail allows two lookups a second.
+    const lane = service === 'cloudtrail' ? 0 : entry.sent++ % LANES;
+    return lanes.run(() => entry.client.send(command), `${place} ${lane}`);
+  };
+  return {
+    send,
+    close() {
+      for (const { client } of open.values()) client.destroy();
+    },
+  };
+}
+
+/** Servers other than AWS rarely have a host name for each bucket. */
+const hasOwnEndpoint = (): boolean =>
+  Boolean(process.env.AWS_ENDPOINT_URL_S3 || process.env.AWS_ENDPOINT_URL);
+
+function explain(error: unknown, { profile, role }: SignIn, region: string): string {
+  const [name, message] = [errorName(error), messageOf(error).split('\n', 1)[0] ?? ''];
+  const whose = profile === undefined ? '' : ` of the profile ${profile}`;
+  if (/expired/i.test(`${name} ${message}`) || /sso login/.test(message))
+    return `The AWS session${whose} has expired: sign in again, for example with aws sso login.`;
+  if (name === 'CredentialsProviderError')
+    return /^Could not (?:load|resolve) credentials/.test(message)
+      ? `No AWS credentials${whose} were found: name a profile with --profile, or see a made-up account with --demo.`
+      : `The AWS credentials${whose} cannot be loaded: ${message}`;
+  if (/^E[A-Z_]+$|^TimeoutError$/.test(name))
+    return `AWS cannot be reached in the Region ${region} (${name}): check the Region's name, the network and AWS_ENDPOINT_URL.`;
+  if (name === 'InvalidClientTokenId' || name === 'SignatureDoesNotMatch')
+    return `AWS refuses the credentials${whose} in ${region}: check that they are current, and that this Region is enabled.`;
+  return `Signing in to AWS${role === undefined ? '' : ` as ${role}`} failed: ${message}`;
+}

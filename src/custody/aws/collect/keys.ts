@@ -1,0 +1,151 @@
+/** Examines the KMS keys of a Region. */
+import type { CallResult } from './calls.ts';
+import { type Opening, policyOpenings, toAccounts } from './outsiders.ts';
+import type { Scope } from './scope.ts';
+
+/** The kinds of protection, from the worst to the best. */
+export const protections = [
+  'none',
+  'aws-owned',
+  'aws-managed',
+  'imported',
+  'kms',
+  'unknown',
+  'cloudhsm',
+  'external',
+] as const;
+export type Protection = (typeof protections)[number];
+
+/** The ways in for outsiders. If the search is not complete, there may be more. */
+export interface Access {
+  readonly openings: readonly Opening[];
+  readonly isComplete: boolean;
+}
+
+export interface AwsKey {
+  readonly arn: string;
+  readonly account: string;
+  readonly region: string;
+  readonly aliases: readonly string[];
+  readonly protection: Protection;
+  readonly created: string | undefined;
+  /** The key store, as a phrase. */
+  readonly store: string | undefined;
+  /** Why data under the key is or will be unreadable, as a phrase that follows the key's name. */
+  readonly risk: string | undefined;
+  /** The ARNs of the other keys with the same key material. */
+  readonly replicas: readonly string[];
+  readonly access: Access;
+}
+
+type Metadata = NonNullable<CallResult<'kms:DescribeKey'>['KeyMetadata']>;
+type KeyStore = NonNullable<CallResult<'kms:DescribeCustomKeyStores'>['CustomKeyStores']>[number];
+
+const origins = new Map<string | undefined, Protection>([
+  ['AWS_KMS', 'kms'],
+  ['EXTERNAL', 'imported'],
+  ['AWS_CLOUDHSM', 'cloudhsm'],
+  ['EXTERNAL_KEY_STORE', 'external'],
+]);
+
+const risks = new Map<string | undefined, string | undefined>([
+  ['Enabled', undefined],
+  ['Creating', undefined],
+  ['Updating', undefined],
+  ['Disabled', 'is disabled'],
+  ['PendingDeletion', 'is about to be deleted'],
+  ['PendingReplicaDeletion', 'is about to be deleted'],
+  ['PendingImport', 'has no key material'],
+  ['Unavailable', 'is in a key store that is disconnected'],
+]);
+
+const KEY_USE = [
+  'Decrypt',
+  'ReEncryptFrom',
+  'GenerateDataKey',
+  'GenerateDataKeyPair',
+  'CreateGrant',
+  'Sign',
+  'GenerateMac',
+  'DeriveSharedSecret',
+].map((action) => `kms:${action}`);
+
+export const keyIdOf = (arn: string): string => arn.slice(arn.lastIndexOf('/') + 1);
+
+/** Describes keys by their ARN only, because DescribeKey on an unused alias of AWS would create a key. */
+export async function examineKeys(scope: Scope): Promise<readonly AwsKey[]> {
+  const { Keys = [] } = (await scope.call('kms:ListKeys', { Limit: 1000 })) ?? {};
+  if (Keys.length === 0) return [];
+  const { Aliases = [] } = (await scope.call('kms:ListAliases', { Limit: 100 })) ?? {};
+  const aliases = Map.groupBy(Aliases, ({ TargetKeyId }) => TargetKeyId);
+  const arns = Keys.flatMap(({ KeyArn = '' }) => (/^arn:(?:[^:]*:){4}key\//.test(KeyArn) ? KeyArn : []));
+  if (arns.length < Keys.length) scope.addGap('keys', 'KMS listed a key without its ARN');
+  const names = (arn: string) =>
+    (aliases.get(keyIdOf(arn)) ?? []).flatMap(({ AliasName }) => AliasName ?? []);
+  return Promise.all(arns.map((arn) => examineKey(scope.about(arn), arn, names(arn))));
+}
+
+async function examineKey(scope: Scope, arn: string, aliases: readonly string[]): Promise<AwsKey> {
+  const { KeyMetadata: key = {} } = (await scope.call('kms:DescribeKey', { KeyId: arn })) ?? {};
+  const protection = protectionOf(key);
+  if (scope.isComplete && (protection === 'unknown' || !risks.has(key.KeyState)))
+    scope.addGap('keys', "A key's origin, manager or state is missing or new");
+  const { PrimaryKey = {}, ReplicaKeys = [] } = key.MultiRegionConfiguration ?? {};
+  return {
+    arn,
+    account: scope.account.id,
+    region: scope.region,
+    aliases,
+    protection,
+    created: key.CreationDate,
+    store: key.CustomKeyStoreId && (await describeStore(scope, key.CustomKeyStoreId)),
+    risk: await findRisk(scope, arn, key),
+    replicas: [PrimaryKey, ...ReplicaKeys].flatMap(({ Arn = arn }) => (Arn === arn ? [] : Arn)),
+    access: await examineAccess(scope.about(arn), arn),
+  };
+}
+
+function protectionOf({ KeyManager, Origin }: Metadata): Protection {
+  if (KeyManager === 'AWS') return 'aws-managed';
+  return (KeyManager === 'CUSTOMER' && origins.get(Origin)) || 'unknown';
+}
+
+async function describeStore(scope: Scope, id: string): Promise<string> {
+  const { CustomKeyStores = [] } = (await scope.call('kms:DescribeCustomKeyStores', {})) ?? {};
+  const store: KeyStore = CustomKeyStores.find(({ CustomKeyStoreId }) => CustomKeyStoreId === id) ?? {};
+  const isInVpc = store.XksProxyConfiguration?.Connectivity === 'VPC_ENDPOINT_SERVICE';
+  const parts = [
+    store.CustomKeyStoreName ?? id,
+    store.ConnectionState?.toLowerCase(),
+    isInVpc && 'reached through a VPC',
+  ];
+  return parts.filter(Boolean).join(', ');
+}
+
+async function findRisk(scope: Scope, arn: string, key: Metadata): Promise<string | undefined> {
+  const risk = risks.get(key.KeyState);
+  if (risk) return key.DeletionDate ? `${risk}, on ${key.DeletionDate.slice(0, 10)}` : risk;
+  // A key is unusable once any of its materials expires, and DescribeKey shows only the current one.
+  const hasSeveral = key.Origin === 'EXTERNAL' && key.KeySpec === 'SYMMETRIC_DEFAULT';
+  const materials = hasSeveral
+    ? await scope.call('kms:ListKeyRotations', { KeyId: arn, IncludeKeyMaterial: 'ALL_KEY_MATERIAL' })
+    : undefined;
+  const [first] = [key, ...(materials?.Rotations ?? [])].flatMap(({ ValidTo }) => ValidTo ?? []).sort();
+  return first && `expires on ${first.slice(0, 10)}`;
+}
+
+async function examineAccess(scope: Scope, arn: string): Promise<Access> {
+  const { Policy } = (await scope.call('kms:GetKeyPolicy', { KeyId: arn, PolicyName: 'default' })) ?? {};
+  if (!Policy && scope.isComplete) scope.addGap('access', "A key's policy is missing");
+  const { Grants = [] } = (await scope.call('kms:ListGrants', { KeyId: arn, Limit: 100 })) ?? {};
+  // A grant to a service can hide its real grantee, whose account is then the issuer.
+  const grantees = Grants.flatMap(({ GranteePrincipal, IssuingAccount }) => [
+    GranteePrincipal,
+    IssuingAccount,
+  ]);
+  const openings = [
+    ...policyOpenings(scope, Policy, { arn, actions: KEY_USE }),
+    ...toAccounts(scope, grantees, 'a grant'),
+  ];
+  return { openings, isComplete: scope.isComplete };
+}

@@ -1,0 +1,92 @@
+/** The form of a row in the table of kinds, and the code that examines the resources of a row. */
+import type { Access } from './keys.ts';
+import type { Opening } from './outsiders.ts';
+import type { Scope } from './scope.ts';
+
+/** A key as a resource names it: by its ARN, its id, an alias or the ARN of an alias. */
+export type KeySetting = 'none' | 'aws-owned' | 'aws-managed' | 'unknown' | { readonly key: string };
+
+export interface KindFacts {
+  /** The name of one resource, such as `S3 bucket`. */
+  readonly kind: string;
+  /** The part of the data that the setting covers, if that is not all of it. */
+  readonly covers?: string;
+  /** Set if AWS states that the service gives its operators no access, always or only on Nitro instances. */
+  readonly noOperators?: 'stated' | 'on Nitro';
+}
+
+export interface FoundResource extends KindFacts {
+  readonly name: string;
+  readonly arn: string;
+  readonly account: string;
+  readonly region: string;
+  readonly settings: readonly KeySetting[];
+  /** It is undefined if the ways to share this kind are not examined. */
+  readonly access: Access | undefined;
+}
+
+type Later<T> = T | Promise<T>;
+
+interface KindRow<Item> extends KindFacts {
+  list(scope: Scope): Promise<readonly Item[] | undefined>;
+  name(item: Item): string | undefined;
+  arn(name: string, scope: Scope, item: Item): string;
+  /** The setting is undefined if a call failed, and `unknown` if a field is missing or has a new value. */
+  key(item: Item, found: Named): Later<KeySetting | readonly KeySetting[] | undefined>;
+  openings?(item: Item, found: Named): Later<readonly Opening[]>;
+}
+
+export interface Named {
+  readonly name: string;
+  readonly arn: string;
+  readonly scope: Scope;
+}
+
+export type ExamineKind = (scope: Scope) => Promise<readonly FoundResource[]>;
+
+/** Turns a row into the function that examines its resources in one Region. */
+export const defineKind =
+  <Item>(row: KindRow<Item>): ExamineKind =>
+  async (scope) => {
+    const items = (await row.list(scope)) ?? [];
+    return (await Promise.all(items.map((item) => examine(row, item, scope)))).flat();
+  };
+
+async function examine<Item>(
+  row: KindRow<Item>,
+  item: Item,
+  scope: Scope,
+): Promise<readonly FoundResource[]> {
+  const { kind, covers, noOperators } = row;
+  const name = row.name(item);
+  if (!name) {
+    scope.addGap('data', `${kind}: one was listed without its name`);
+    return [];
+  }
+  const arn = row.arn(name, scope, item);
+  const [forKey, forAccess] = [scope.about(arn), scope.about(arn)];
+  const given = [(await row.key(item, { name, arn, scope: forKey })) ?? 'unknown'].flat();
+  if (forKey.isComplete && given.includes('unknown'))
+    forKey.addGap('data', `${kind}: its encryption setting is missing or new`);
+  const settings = forKey.isComplete ? given : [...given, 'unknown' as const];
+  const openings = await row.openings?.(item, { name, arn, scope: forAccess });
+  const facts = { kind, ...(covers && { covers }), ...(noOperators && { noOperators }) };
+  const access = openings && { openings, isComplete: forAccess.isComplete };
+  return [{ ...facts, name, arn, account: scope.account.id, region: scope.region, settings, access }];
+}
+
+/** Returns the named key, or else the service's default. */
+export function keyOr(key: string | undefined, otherwise: KeySetting): KeySetting {
+  if (key === 'AWS_OWNED_KMS_KEY') return 'aws-owned';
+  return key ? { key } : otherwise;
+}
+
+/** Reads the common pair of a flag and a key. */
+export function keyIf(isEncrypted: boolean | undefined, key: string | undefined): KeySetting {
+  if (isEncrypted === undefined) return 'unknown';
+  return isEncrypted ? keyOr(key, 'unknown') : 'none';
+}
+
+/** Reads an enum. A value that is not among the cases is not known. */
+export const byType = (type: string | undefined, cases: Readonly<Record<string, KeySetting>>): KeySetting =>
+  (type !== undefined && Object.hasOwn(cases, type) && cases[type]) || 'unknown';

@@ -1,0 +1,380 @@
+/** The kinds of resource that are listed by Region, one row each. buckets.ts has the row of S3. */
+import { byType, defineKind, type ExamineKind, type KeySetting, keyIf, keyOr, type Named } from './kind.ts';
+import { type Opening, policyOpenings, toAccounts, toEverybody } from './outsiders.ts';
+import type { Scope } from './scope.ts';
+
+const arnOf = (service: string, prefix: string) => (name: string, scope: Scope) =>
+  scope.arn(service, prefix + name);
+const itself = (name: string): string => name;
+
+const byPolicy = ({ arn, scope }: Named, policy: string | undefined, ...actions: readonly string[]) =>
+  policyOpenings(scope, policy, { arn, actions });
+
+/** These services also need a route through the network, which is not examined. */
+const ifReachable = (openings: readonly Opening[]): readonly Opening[] =>
+  openings.map((opening) => ({ doubt: 'depending on the network', ...opening }));
+
+const bySharing = (scope: Scope, accounts: readonly (string | undefined)[]): readonly Opening[] => [
+  ...(accounts.includes('all') ? [toEverybody('sharing')] : []),
+  ...toAccounts(scope, accounts, 'sharing'),
+];
+
+interface RdsStorage {
+  readonly StorageEncryptionType?: string;
+  readonly StorageEncrypted?: boolean;
+  readonly Encrypted?: boolean;
+  readonly KmsKeyId?: string;
+}
+
+/** The flag is false under a key that RDS owns, so the type decides if there is one. */
+const rdsKey = ({
+  StorageEncryptionType: type,
+  StorageEncrypted,
+  Encrypted,
+  KmsKeyId,
+}: RdsStorage): KeySetting =>
+  type === undefined
+    ? keyIf(StorageEncrypted ?? Encrypted, KmsKeyId)
+    : byType(type, { none: 'none', 'sse-rds': 'aws-owned', 'sse-kms': keyOr(KmsKeyId, 'unknown') });
+
+const restorers = (
+  attributes: readonly { AttributeName?: string; AttributeValues?: readonly string[] }[] = [],
+) =>
+  attributes.flatMap(({ AttributeName, AttributeValues = [] }) =>
+    AttributeName === 'restore' ? AttributeValues : [],
+  );
+
+const queueAttributes = async (scope: Scope, QueueUrl: string) =>
+  (await scope.call('sqs:GetQueueAttributes', { QueueUrl, AttributeNames: ['All'] }))?.Attributes;
+const topicAttributes = async ({ scope, arn }: Named) =>
+  (await scope.call('sns:GetTopicAttributes', { TopicArn: arn }))?.Attributes;
+const domainStatus = async ({ scope, name }: Named) =>
+  (await scope.call('es:DescribeDomain', { DomainName: name }))?.DomainStatus;
+const listVaults = async (scope: Scope) => (await scope.call('backup:ListBackupVaults', {}))?.BackupVaultList;
+
+export const regionalKinds: readonly ExamineKind[] = [
+  defineKind({
+    kind: 'EBS volume',
+    noOperators: 'on Nitro',
+    list: async (scope) => (await scope.call('ec2:DescribeVolumes', { MaxResults: 500 }))?.Volumes,
+    name: (volume) => volume.VolumeId,
+    arn: arnOf('ec2', 'volume/'),
+    key: (volume) => keyIf(volume.Encrypted, volume.KmsKeyId),
+  }),
+  defineKind({
+    kind: 'EBS snapshot',
+    list: async (scope) =>
+      (await scope.call('ec2:DescribeSnapshots', { OwnerIds: ['self'], MaxResults: 1000 }))?.Snapshots,
+    name: (snapshot) => snapshot.SnapshotId,
+    arn: (name, { account, region }) => `arn:${account.partition}:ec2:${region}::snapshot/${name}`,
+    key: (snapshot) => keyIf(snapshot.Encrypted, snapshot.KmsKeyId),
+    async openings(_, { name, scope }) {
+      const answer = await scope.call('ec2:DescribeSnapshotAttribute', {
+        SnapshotId: name,
+        Attribute: 'createVolumePermission',
+      });
+      return bySharing(
+        scope,
+        answer?.CreateVolumePermissions?.map(({ Group, UserId }) => Group ?? UserId) ?? [],
+      );
+    },
+  }),
+  defineKind({
+    kind: 'RDS instance',
+    list: async (scope) => (await scope.call('rds:DescribeDBInstances', {}))?.DBInstances,
+    name: (instance) => instance.DBInstanceIdentifier,
+    arn: arnOf('rds', 'db:'),
+    key: rdsKey,
+  }),
+  defineKind({
+    kind: 'RDS cluster',
+    list: async (scope) => (await scope.call('rds:DescribeDBClusters', {}))?.DBClusters,
+    name: (cluster) => cluster.DBClusterIdentifier,
+    arn: arnOf('rds', 'cluster:'),
+    key: rdsKey,
+  }),
+  defineKind({
+    kind: 'RDS snapshot',
+    list: async (scope) => (await scope.call('rds:DescribeDBSnapshots', {}))?.DBSnapshots,
+    name: (snapshot) => snapshot.DBSnapshotIdentifier,
+    arn: arnOf('rds', 'snapshot:'),
+    key: rdsKey,
+    async openings({ SnapshotType }, { name, scope }) {
+      // An automated snapshot cannot be shared.
+      if (SnapshotType === 'automated') return [];
+      const answer = await scope.call('rds:DescribeDBSnapshotAttributes', { DBSnapshotIdentifier: name });
+      return bySharing(scope, restorers(answer?.DBSnapshotAttributesResult?.DBSnapshotAttributes));
+    },
+  }),
+  defineKind({
+    kind: 'RDS cluster snapshot',
+    list: async (scope) => (await scope.call('rds:DescribeDBClusterSnapshots', {}))?.DBClusterSnapshots,
+    name: (snapshot) => snapshot.DBClusterSnapshotIdentifier,
+    arn: arnOf('rds', 'cluster-snapshot:'),
+    key: rdsKey,
+    async openings({ SnapshotType }, { name, scope }) {
+      if (SnapshotType === 'automated') return [];
+      const answer = await scope.call('rds:DescribeDBClusterSnapshotAttributes', {
+        DBClusterSnapshotIdentifier: name,
+      });
+      return bySharing(
+        scope,
+        restorers(answer?.DBClusterSnapshotAttributesResult?.DBClusterSnapshotAttributes),
+      );
+    },
+  }),
+  defineKind({
+    kind: 'DynamoDB table',
+    list: async (scope) => (await scope.call('dynamodb:ListTables', {}))?.TableNames,
+    name: itself,
+    arn: arnOf('dynamodb', 'table/'),
+    async key(TableName, { scope }) {
+      const { Table } = (await scope.call('dynamodb:DescribeTable', { TableName })) ?? {};
+      if (Table?.SSEDescription === undefined) return Table && 'aws-owned';
+      const replicas = (Table.Replicas ?? []).map(({ KMSMasterKeyId }) =>
+        keyOr(KMSMasterKeyId, 'aws-managed'),
+      );
+      return [keyOr(Table.SSEDescription.KMSMasterKeyArn, 'unknown'), ...replicas];
+    },
+    async openings(_, table) {
+      const answer = await table.scope.call('dynamodb:GetResourcePolicy', { ResourceArn: table.arn });
+      const reads = [
+        'GetItem',
+        'BatchGetItem',
+        'Query',
+        'Scan',
+        'PartiQLSelect',
+        'ExportTableToPointInTime',
+        'PutItem',
+        'UpdateItem',
+        'DeleteItem',
+      ];
+      // A write can return the item that it replaces.
+      return byPolicy(table, answer?.Policy, ...reads.map((action) => `dynamodb:${action}`));
+    },
+  }),
+  defineKind({
+    kind: 'EFS file system',
+    list: async (scope) => (await scope.call('elasticfilesystem:DescribeFileSystems', {}))?.FileSystems,
+    name: (system) => system.FileSystemId,
+    arn: arnOf('elasticfilesystem', 'file-system/'),
+    key: (system) => keyIf(system.Encrypted, system.KmsKeyId),
+    async openings(_, system) {
+      const answer = await system.scope.call('elasticfilesystem:DescribeFileSystemPolicy', {
+        FileSystemId: system.name,
+      });
+      return ifReachable(byPolicy(system, answer?.Policy, 'elasticfilesystem:ClientMount'));
+    },
+  }),
+  defineKind({
+    kind: 'Secret',
+    list: async (scope) =>
+      (await scope.call('secretsmanager:ListSecrets', { IncludePlannedDeletion: true, MaxResults: 100 }))
+        ?.SecretList,
+    name: (secret) => secret.Name,
+    arn: (name, scope, { ARN }) => ARN ?? scope.arn('secretsmanager', `secret:${name}`),
+    async key({ KmsKeyId }, { arn, scope }) {
+      const answer = await scope.call('secretsmanager:ListSecretVersionIds', {
+        SecretId: arn,
+        IncludeDeprecated: true,
+        MaxResults: 100,
+      });
+      const keys = new Set([
+        KmsKeyId,
+        ...(answer?.Versions ?? []).flatMap(({ KmsKeyIds = [] }) => KmsKeyIds),
+      ]);
+      return [...keys].map((key) =>
+        key === 'DefaultEncryptionKey' ? 'aws-managed' : keyOr(key, 'aws-managed'),
+      );
+    },
+    async openings(_, secret) {
+      const answer = await secret.scope.call('secretsmanager:GetResourcePolicy', { SecretId: secret.arn });
+      return byPolicy(secret, answer?.ResourcePolicy, 'secretsmanager:GetSecretValue');
+    },
+  }),
+  defineKind({
+    kind: 'SSM parameter',
+    covers: 'the current version',
+    list: async (scope) => (await scope.call('ssm:DescribeParameters', { MaxResults: 50 }))?.Parameters,
+    name: (parameter) => parameter.Name,
+    arn: (name, scope) => scope.arn('ssm', `parameter/${name.replace(/^\//, '')}`),
+    key: ({ Type, KeyId }) =>
+      byType(Type, { String: 'none', StringList: 'none', SecureString: keyOr(KeyId, 'unknown') }),
+  }),
+  defineKind({
+    kind: 'SQS queue',
+    covers: 'new messages',
+    // SQS returns a token for the next page only if the request has a limit.
+    list: async (scope) => (await scope.call('sqs:ListQueues', { MaxResults: 1000 }))?.QueueUrls,
+    name: (url) => url.split('/').at(-1),
+    arn: arnOf('sqs', ''),
+    async key(url, { scope }) {
+      const { KmsMasterKeyId, SqsManagedSseEnabled } = (await queueAttributes(scope, url)) ?? {};
+      return keyOr(KmsMasterKeyId, byType(SqsManagedSseEnabled, { true: 'aws-owned', false: 'none' }));
+    },
+    openings: async (url, queue) =>
+      byPolicy(queue, (await queueAttributes(queue.scope, url))?.Policy, 'sqs:ReceiveMessage'),
+  }),
+  defineKind({
+    kind: 'SNS topic',
+    list: async (scope) => (await scope.call('sns:ListTopics', {}))?.Topics,
+    name: (topic) => topic.TopicArn?.split(':').at(-1),
+    arn: arnOf('sns', ''),
+    async key(_, topic) {
+      const attributes = await topicAttributes(topic);
+      return attributes && keyOr(attributes.KmsMasterKeyId, 'none');
+    },
+    openings: async (_, topic) =>
+      byPolicy(topic, (await topicAttributes(topic))?.Policy, 'sns:Subscribe', 'sns:Receive'),
+  }),
+  defineKind({
+    kind: 'Log group',
+    covers: 'new events',
+    list: async (scope) => (await scope.call('logs:DescribeLogGroups', {}))?.logGroups,
+    name: (group) => group.logGroupName,
+    arn: arnOf('logs', 'log-group:'),
+    key: (group) => keyOr(group.kmsKeyId, 'aws-owned'),
+  }),
+  defineKind({
+    kind: 'Backup vault',
+    list: listVaults,
+    name: (vault) => vault.BackupVaultName,
+    arn: arnOf('backup', 'backup-vault:'),
+    key: (vault) =>
+      vault.EncryptionKeyType === 'AWS_OWNED_KMS_KEY'
+        ? 'aws-owned'
+        : keyOr(vault.EncryptionKeyArn, 'unknown'),
+    async openings(_, vault) {
+      const answer = await vault.scope.call('backup:GetBackupVaultAccessPolicy', {
+        BackupVaultName: vault.name,
+      });
+      return byPolicy(
+        vault,
+        answer?.Policy,
+        'backup:StartRestoreJob',
+        'backup:StartCopyJob',
+        'backup:CopyFromBackupVault',
+      );
+    },
+  }),
+  defineKind({
+    kind: 'Recovery point',
+    async list(scope) {
+      const names = ((await listVaults(scope)) ?? []).flatMap(({ BackupVaultName }) => BackupVaultName ?? []);
+      const answers = await Promise.all(
+        names.map((BackupVaultName) =>
+          scope.call('backup:ListRecoveryPointsByBackupVault', { BackupVaultName }),
+        ),
+      );
+      return answers.flatMap((answer) => answer?.RecoveryPoints ?? []);
+    },
+    name: (point) => point.RecoveryPointArn,
+    arn: itself,
+    key: (point) =>
+      point.EncryptionKeyType === 'AWS_OWNED_KMS_KEY'
+        ? 'aws-owned'
+        : keyIf(point.IsEncrypted, point.EncryptionKeyArn),
+  }),
+  defineKind({
+    kind: 'ECR repository',
+    list: async (scope) => (await scope.call('ecr:DescribeRepositories', {}))?.repositories,
+    name: (repository) => repository.repositoryName,
+    arn: arnOf('ecr', 'repository/'),
+    key({ encryptionConfiguration: { encryptionType, kmsKey } = {} }) {
+      const key = keyOr(kmsKey, 'unknown');
+      return byType(encryptionType, { AES256: 'aws-owned', KMS: key, KMS_DSSE: key });
+    },
+    async openings(_, repository) {
+      const answer = await repository.scope.call('ecr:GetRepositoryPolicy', {
+        repositoryName: repository.name,
+      });
+      return byPolicy(repository, answer?.policyText, 'ecr:BatchGetImage', 'ecr:GetDownloadUrlForLayer');
+    },
+  }),
+  defineKind({
+    kind: 'Redshift cluster',
+    list: async (scope) => (await scope.call('redshift:DescribeClusters', {}))?.Clusters,
+    name: (cluster) => cluster.ClusterIdentifier,
+    arn: arnOf('redshift', 'cluster:'),
+    key: (cluster) => keyIf(cluster.Encrypted, cluster.KmsKeyId),
+  }),
+  defineKind({
+    kind: 'Lambda function',
+    covers: 'the environment variables',
+    noOperators: 'stated',
+    list: async (scope) => (await scope.call('lambda:ListFunctions', {}))?.Functions,
+    name: (lambda) => lambda.FunctionName,
+    arn: arnOf('lambda', 'function:'),
+    key: (lambda) => keyOr(lambda.KMSKeyArn, 'aws-owned'),
+    async openings(_, lambda) {
+      const answer = await lambda.scope.call('lambda:GetPolicy', { FunctionName: lambda.name });
+      return byPolicy(
+        lambda,
+        answer?.Policy,
+        'lambda:GetFunction',
+        'lambda:GetFunctionConfiguration',
+        'lambda:UpdateFunctionCode',
+      );
+    },
+  }),
+  defineKind({
+    kind: 'EKS cluster',
+    covers: "the data of Kubernetes's API",
+    noOperators: 'stated',
+    list: async (scope) => (await scope.call('eks:ListClusters', {}))?.clusters,
+    name: itself,
+    arn: arnOf('eks', 'cluster/'),
+    async key(name, { scope }) {
+      const { version = '', encryptionConfig = [] } =
+        (await scope.call('eks:DescribeCluster', { name }))?.cluster ?? {};
+      // EKS has had a default key since Kubernetes 1.28.
+      const hasDefault = Number(/^1\.(\d+)/.exec(version)?.[1]) >= 28;
+      return keyOr(encryptionConfig[0]?.provider?.keyArn, hasDefault ? 'aws-owned' : 'unknown');
+    },
+  }),
+  defineKind({
+    kind: 'Kinesis stream',
+    covers: 'new records',
+    list: async (scope) => (await scope.call('kinesis:ListStreams', {}))?.StreamNames,
+    name: itself,
+    arn: arnOf('kinesis', 'stream/'),
+    async key(StreamName, { scope }) {
+      const answer = await scope.call('kinesis:DescribeStreamSummary', { StreamName });
+      const { EncryptionType, KeyId } = answer?.StreamDescriptionSummary ?? {};
+      return byType(EncryptionType, { NONE: 'none', KMS: keyOr(KeyId, 'unknown') });
+    },
+    async openings(_, stream) {
+      const answer = await stream.scope.call('kinesis:GetResourcePolicy', { ResourceARN: stream.arn });
+      return byPolicy(stream, answer?.Policy, 'kinesis:GetRecords');
+    },
+  }),
+  defineKind({
+    kind: 'ElastiCache group',
+    list: async (scope) => (await scope.call('elasticache:DescribeReplicationGroups', {}))?.ReplicationGroups,
+    name: (group) => group.ReplicationGroupId,
+    arn: arnOf('elasticache', 'replicationgroup:'),
+    // AtRestEncryptionEnabled is not read, because AWS documents that it can be wrong.
+    key: ({ StorageEncryptionType, KmsKeyId }) =>
+      byType(StorageEncryptionType ?? 'sse-kms', {
+        none: 'none',
+        'sse-elasticache': 'aws-owned',
+        'sse-kms': keyOr(KmsKeyId, 'unknown'),
+      }),
+  }),
+  defineKind({
+    kind: 'OpenSearch domain',
+    list: async (scope) => (await scope.call('es:ListDomainNames', {}))?.DomainNames,
+    name: (domain) => domain.DomainName,
+    arn: arnOf('es', 'domain/'),
+    async key(_, domain) {
+      const { Enabled, KmsKeyId } = (await domainStatus(domain))?.EncryptionAtRestOptions ?? {};
+      return keyIf(Enabled, KmsKeyId);
+    },
+    async openings(_, domain) {
+      const policy = (await domainStatus(domain))?.AccessPolicies;
+      return ifReachable(
+        byPolicy({ ...domain, arn: `${domain.arn}/` }, policy, 'es:ESHttpGet', 'es:ESHttpPost'),
+      );
+    },
+  }),
+];

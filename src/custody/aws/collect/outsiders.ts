@@ -1,0 +1,216 @@
+/**
+ * Finds the outsiders that a policy of AWS lets in. Our server refuses a policy that it does not understand, and knows
+ * that it has no organizations or VPC endpoints. Here AWS is the enforcer, so each doubt counts against the owner: an
+ * Allow that is not understood may let everybody in, a Deny that is not understood is ignored, and every condition
+ * may hold unless it names accounts.
+ */
+import type { AccountId } from '../../../core/ids.ts';
+import { isObject } from '../../../core/json.ts';
+import { BudgetExceeded, StepBudget } from '../../../core/step-budget.ts';
+import { bounds, type CallerSet, OPEN } from '../../../platform/auth/policy/bounds.ts';
+import { compileActions, compilePolicy } from '../../../platform/auth/policy/compile.ts';
+import {
+  type Condition,
+  PolicyError,
+  readPolicy,
+  type Statement,
+} from '../../../platform/auth/policy/document.ts';
+import { limitsClaim } from '../../../platform/auth/policy/open-trust.ts';
+import { parseJson } from './fields.ts';
+import type { Scope } from './scope.ts';
+
+/** A way in for somebody outside the examined accounts. */
+export interface Opening {
+  /** Whether it has no limit to named accounts. */
+  readonly isPublic: boolean;
+  /** A phrase such as `everybody` or `account 111122223333`. */
+  readonly to: string;
+  /** A phrase such as `its policy`. */
+  readonly by: string;
+  /** If this is set, the way may be closed. It is a phrase such as `depending on aws:SourceIp`. */
+  readonly doubt?: string;
+}
+
+export const toEverybody = (by: string, doubt?: string): Opening => ({
+  isPublic: true,
+  to: 'everybody',
+  by,
+  ...(doubt && { doubt }),
+});
+export const toParty = (to: string, by: string, doubt?: string): Opening => ({
+  isPublic: false,
+  to,
+  by,
+  ...(doubt && { doubt }),
+});
+
+/** Returns an opening for each of the accounts that is not examined. They are given by id or in an ARN. */
+export const toAccounts = (
+  scope: Scope,
+  names: readonly (string | undefined)[],
+  by: string,
+  doubt?: string,
+): readonly Opening[] =>
+  otherAccounts(scope, names).map((account) => toParty(`account ${account}`, by, doubt));
+
+const accountIn = (name: string): string | undefined =>
+  /^(?:arn:[^:$]*:[^:$]*:[^:$]*:)?(\d{12})(?::|$)/.exec(name)?.[1];
+
+const otherAccounts = (scope: Scope, names: readonly (string | undefined)[]): readonly string[] =>
+  [...new Set(names.flatMap((name = '') => accountIn(name) ?? []))].filter(
+    (account) => !scope.isOwn(account),
+  );
+
+export interface Guarded {
+  /** If it ends in `/`, it stands for every ARN that begins with it. */
+  readonly arn: string;
+  /** The actions that reveal the data or use the key. */
+  readonly actions: readonly string[];
+}
+
+const BY_POLICY = 'its policy';
+
+/** Returns the ways in which a resource policy, key policy or trust policy may let outsiders in. */
+export function policyOpenings(scope: Scope, text: string | undefined, guarded: Guarded): readonly Opening[] {
+  // Kinesis returns an empty object if a stream has no policy.
+  if (!text || text === '{}') return [];
+  const document = parseJson(text);
+  const given = isObject(document) ? [document.Statement].flat() : [undefined];
+  const read = given.map(readStatement);
+  const statements = read.flatMap((each) => (each && coversAny(each, guarded.actions) ? each : []));
+  const isUnderstood = given.every(
+    (each, index) => read[index] || (isObject(each) && each.Effect === 'Deny'),
+  );
+  const found = [
+    ...callerOpenings(scope, statements, guarded),
+    ...statements
+      .filter(({ effect }) => effect === 'Allow')
+      .flatMap((each) => delegatedOpenings(scope, each)),
+    ...(isUnderstood ? [] : [toEverybody(BY_POLICY, 'which has a statement that is not understood')]),
+  ];
+  return [...new Map(found.map((opening) => [JSON.stringify(opening), opening])).values()];
+}
+
+/** An Allow counts whichever resource it names, because some services need none. */
+function readStatement(given: unknown): Statement | undefined {
+  if (!isObject(given)) return undefined;
+  const { Resource: _, NotResource: __, ...rest } = given;
+  const statement = given.Effect === 'Allow' ? { ...rest, Resource: '*' } : given;
+  try {
+    return readPolicy({ Statement: JSON.parse(JSON.stringify(statement, renameCloudFront)) }, 'resource')
+      .statements[0];
+  } catch (error) {
+    if (error instanceof PolicyError || error instanceof RangeError) return undefined;
+    throw error;
+  }
+}
+
+const CLOUDFRONT = 'cloudfront.amazonaws.com';
+
+/** An origin access identity has an ARN without an account, which our parser refuses. */
+function renameCloudFront(name: string, value: unknown): unknown {
+  if (name !== 'Principal' || !isObject(value) || Object.keys(value).join() !== 'AWS') return value;
+  const isIdentity = (arn: unknown) => typeof arn === 'string' && /^arn:[\w-]+:iam::cloudfront:/.test(arn);
+  return [value.AWS].flat().every(isIdentity) ? { Service: CLOUDFRONT } : value;
+}
+
+function coversAny({ action }: Statement, actions: readonly string[]): boolean {
+  const [covers, budget] = [compileActions(action), new StepBudget()];
+  try {
+    return actions.some((each) => covers(each.toLowerCase(), budget));
+  } catch (error) {
+    if (error instanceof BudgetExceeded) return true;
+    throw error;
+  }
+}
+
+/** It stands for every account that a policy does not name. No policy can name it, because it has letters. */
+const STRANGER = 'any-stranger';
+
+/** Decides about strangers, and about each other account that the statements name. */
+function callerOpenings(
+  scope: Scope,
+  statements: readonly Statement[],
+  { arn, actions }: Guarded,
+): readonly Opening[] {
+  const policy = compilePolicy({ variables: true, statements }, BY_POLICY);
+  const subject = { resourceAccount: scope.account.id as AccountId, policyIsRequired: true };
+  const openTo = (account: string, opening: (doubt?: string) => Opening): readonly Opening[] => {
+    const set = { callers: callersOf(account), resource: arn, isPrefix: arn.endsWith('/') };
+    const allowed = actions
+      .map((action) => bounds({ ...set, action }, subject, { resource: policy }))
+      .filter((each) => each.allowed !== 'never');
+    if (allowed.length === 0) return [];
+    if (allowed.some(({ conditions }) => conditions.length === 0)) return [opening()];
+    // The values of conditions are not shown, because some are secrets, such as an external id.
+    const open = allowed.flatMap(({ conditions }) => conditions).join();
+    const keys = new Set(
+      statements
+        .flatMap(({ conditions }) => conditions.map(({ key }) => key))
+        .filter((key) => open.includes(key)),
+    );
+    return [opening(`depending on ${[...keys].join(', ') || 'a Deny'}`)];
+  };
+  const strangers = openTo(STRANGER, (doubt) =>
+    needsOrganization(statements)
+      ? toParty('the accounts of an organization', BY_POLICY, doubt)
+      : toEverybody(BY_POLICY, doubt),
+  );
+  if (strangers.some(({ doubt }) => doubt === undefined)) return strangers;
+  const named = statements.flatMap(({ principal, conditions }) => [
+    ...(principal?.values ?? []).map(({ name }) => name),
+    ...conditions.flatMap(({ values }) => values),
+  ]);
+  const others = otherAccounts(scope, named).flatMap((account) =>
+    openTo(account, (doubt) => toParty(`account ${account}`, BY_POLICY, doubt)),
+  );
+  return [...strangers, ...others];
+}
+
+const needsOrganization = (statements: readonly Statement[]): boolean =>
+  statements
+    .filter(
+      ({ effect, principal }) =>
+        effect === 'Allow' && (principal?.not || principal?.values.some(({ name }) => name === '*')),
+    )
+    .every(({ conditions }) =>
+      conditions.some(
+        ({ operator, key, values }) =>
+          /^(?:ForAnyValue:)?String(?:Equals|Like)$/.test(operator) &&
+          /^aws:principalorg(?:id|paths)$/i.test(key) &&
+          values.every((value) => /^o-[a-z0-9]+(?:\/|$)/.test(value)),
+      ),
+    );
+
+const CALLER_ACCOUNT = /^(?:aws:principal|kms:caller)account$/i;
+const NAMES_ACCOUNT = /^(?:aws:principal(?:account|arn)|kms:calleraccount|aws:source(?:account|owner|arn))$/i;
+
+/** Every principal of an account. Like a root user, it can give itself any identity-based policy. */
+const callersOf = (account: string): CallerSet => ({
+  principal: { account: account as AccountId, isRoot: true, names: [], source: [] },
+  mayBeNamed: (name) => name.startsWith(`AWS:${account}:`),
+  keys: () => OPEN,
+  typicalValue({ operator, key, values }: Condition) {
+    if (!/^(?:String|Arn)(?:Not)?(?:Equals|Like)$/.test(operator) || !NAMES_ACCOUNT.test(key))
+      return undefined;
+    const named = values.map(accountIn);
+    if (named.includes(undefined)) return undefined;
+    if (CALLER_ACCOUNT.test(key)) return account;
+    return named.includes(account) ? undefined : `arn:aws:iam::${account}:root`;
+  },
+});
+
+/** Returns the outsiders that come through a service or an identity provider, and not with an account of their own. */
+function delegatedOpenings(scope: Scope, { principal, conditions }: Statement): readonly Opening[] {
+  return (principal?.values ?? []).flatMap(({ kind, name }) => {
+    if (kind === 'CanonicalUser')
+      return [toParty(`the canonical user ${name}`, BY_POLICY, 'unless it is yours')];
+    if (name === CLOUDFRONT) return [toEverybody('CloudFront', 'depending on the distribution')];
+    if (kind === 'Service') {
+      const sources = conditions.filter(({ key }) => NAMES_ACCOUNT.test(key)).flatMap(({ values }) => values);
+      return toAccounts(scope, sources, BY_POLICY, `through ${name}`);
+    }
+    if (kind !== 'Federated' || name.includes(':saml-provider/') || conditions.some(limitsClaim)) return [];
+    return [toEverybody(BY_POLICY, `with any token of ${name.split(':oidc-provider/').at(-1)}`)];
+  });
+}

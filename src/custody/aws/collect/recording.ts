@@ -1,0 +1,152 @@
+/**
+ * The calls of one run, with what was kept of their answers (docs/formats/aws-recording.md). A report is a function of
+ * a recording, so a saved one gives the same report without credentials.
+ */
+import { isObject } from '../../../core/json.ts';
+import { type CallName, callRow } from './calls.ts';
+import { keepFields, parseJson } from './fields.ts';
+
+const FORMAT = 'lockholm-aws-recording-1';
+
+export interface AwsAccount {
+  readonly id: string;
+  readonly partition: string;
+  /** The Region that is asked for the lists of Regions, buckets and roles. */
+  readonly home: string;
+  /** The Regions that the user chose. If there are none, all enabled Regions are examined. */
+  readonly only: readonly string[];
+}
+
+export interface AwsRequest {
+  readonly account: string;
+  readonly region: string;
+  readonly call: CallName;
+  readonly input: object;
+}
+
+export interface AwsReply {
+  /** The kept fields of all pages. After an error, it has the pages that came before. */
+  readonly output?: unknown;
+  /** The name of the error. Its message is not kept, because it can quote anything. */
+  readonly error?: string;
+}
+
+/** Sends one request, and resolves with the whole answer. Rejects with an error that has AWS's code as its name. */
+export type SendToAws = (request: AwsRequest) => Promise<unknown>;
+
+export interface RecordingHead {
+  /** The start of the run, in ISO 8601. */
+  readonly at: string;
+  readonly isDemo: boolean;
+  readonly accounts: readonly AwsAccount[];
+}
+
+/** A file is not a recording. */
+export class RecordingError extends Error {
+  override readonly name = 'RecordingError';
+}
+
+type Identity = { readonly [Name in keyof AwsRequest]?: unknown };
+const identify = ({ account, region, call, input }: Identity): string =>
+  JSON.stringify({ account, region, call, input });
+
+export class Recording {
+  readonly head: RecordingHead;
+  readonly #send: SendToAws | undefined;
+  readonly #replies = new Map<string, AwsReply | Promise<AwsReply>>();
+
+  /** Without `send`, a call that is not recorded fails. */
+  constructor(head: RecordingHead, send?: SendToAws) {
+    this.head = head;
+    this.#send = send;
+  }
+
+  /** Throws RecordingError. */
+  static parse(text: string): Recording {
+    const file = parseJson(text);
+    if (!isObject(file) || file.format !== FORMAT || !Array.isArray(file.calls))
+      throw new RecordingError('It is not a file that lockholm custody aws --save wrote.');
+    const recording = new Recording(parseHead(file));
+    for (const entry of file.calls.filter(isObject)) {
+      const { output, error } = entry;
+      recording.#replies.set(identify(entry), {
+        output,
+        ...(error !== undefined && { error: errorName(error) }),
+      });
+    }
+    return recording;
+  }
+
+  /** Returns the kept fields of all pages. It makes no call twice, and never rejects. */
+  async reply(request: AwsRequest): Promise<AwsReply> {
+    const send = this.#send;
+    if (send) return this.#replies.getOrInsertComputed(identify(request), () => fetchPages(send, request));
+    const saved = await this.#replies.get(identify(request));
+    const output = keepFields(callRow(request.call).keep, saved?.output);
+    const error = saved?.error ?? (output === undefined ? 'NotRecorded' : undefined);
+    return { output, ...(error !== undefined && { error }) };
+  }
+
+  /** Returns the text of the file, with one call on each line. */
+  async format(): Promise<string> {
+    const lines: string[] = [];
+    for (const [request, reply] of this.#replies)
+      lines.push(JSON.stringify({ ...JSON.parse(request), ...(await reply) }));
+    const head = JSON.stringify({ format: FORMAT, ...this.head }).slice(0, -1);
+    return `${head},"calls":[\n${lines.sort().join(',\n')}\n]}\n`;
+  }
+}
+
+function parseHead({ at, isDemo, accounts }: Record<string, unknown>): RecordingHead {
+  const time = keepFields('time', at);
+  if (
+    typeof time !== 'string' ||
+    !Array.isArray(accounts) ||
+    accounts.length === 0 ||
+    !accounts.every(isAccount)
+  )
+    throw new RecordingError('Its time or its list of accounts is damaged.');
+  return { at: time, isDemo: isDemo === true, accounts };
+}
+
+const isAccount = (value: unknown): value is AwsAccount =>
+  isObject(value) &&
+  Array.isArray(value.only) &&
+  [value.id, value.partition, value.home, ...value.only].every((text) => typeof text === 'string');
+
+async function fetchPages(send: SendToAws, request: AwsRequest): Promise<AwsReply> {
+  const { keep, pages, absent, mayBeEmpty } = callRow(request.call);
+  const tokens = new Set<unknown>();
+  let output: Record<string, unknown> | undefined;
+  try {
+    for (let { input } = request; ; ) {
+      const answer = await send({ ...request, input });
+      const page = keepFields(keep, answer);
+      if (!isObject(answer) || !isObject(page)) return { output, error: 'EmptyAnswer' };
+      output = appendPage(output, page);
+      const token = pages && answer[pages[1]];
+      if (!pages || !token)
+        return mayBeEmpty || Object.keys(output).length > 0 ? { output } : { error: 'EmptyAnswer' };
+      if (tokens.has(token)) return { output, error: 'EndlessPages' };
+      tokens.add(token);
+      input = { ...request.input, [pages[0]]: token };
+    }
+  } catch (error) {
+    const name = errorName(error);
+    return name === absent ? { output: {} } : { output, error: name };
+  }
+}
+
+/** Only lists are kept of an answer with pages. */
+function appendPage(earlier: Record<string, unknown> | undefined, page: Record<string, unknown>) {
+  if (earlier === undefined) return page;
+  for (const [name, items] of Object.entries(page)) earlier[name] = [earlier[name] ?? [], items].flat();
+  return earlier;
+}
+
+/** Returns AWS's code of an error, or Node's if the network failed. */
+export function errorName(error: unknown): string {
+  const { name, code } = isObject(error) ? error : { name: error, code: undefined };
+  const found = typeof code === 'string' && (name === 'Error' || name === 'AggregateError') ? code : name;
+  return typeof found === 'string' && /^[\w.]{1,80}$/.test(found) ? found : 'Error';
+}

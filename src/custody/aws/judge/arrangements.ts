@@ -1,0 +1,168 @@
+/**
+ * Describes each kind of protection on AWS as facts, and judges them with the rules of our own server. It judges twice:
+ * with AWS inside every machine that it runs, and with the machines sealed of which AWS states that its operators have
+ * no access. Both trust the maker of CloudHSM's devices. A government that can order AWS gets the same answers.
+ */
+import type { Actor } from '../../actors.ts';
+import { assumed, withBasis } from '../../basis.ts';
+import { CLEAR, type FactWithoutBasis, TENANT } from '../../facts.ts';
+import { judge, type Question } from '../../judge.ts';
+import { type Level, levelOf, worstLevel } from '../../levels.ts';
+import { cell } from '../../report/cell.ts';
+import { verdictsOf } from '../../table.ts';
+import type { Protection } from '../collect/keys.ts';
+import type { KindFacts } from '../collect/kind.ts';
+
+/** AWS's API cannot show `in-front`, which is encryption on your own machine. It appears only in advice. */
+export type Arrangement = Protection | 'in-front';
+
+export interface TwoLevels {
+  /** The level of what is technically possible. It decides the exit code. */
+  readonly possible: Level;
+  /** The level if AWS's statements hold, and AWS leaves its software unchanged. */
+  readonly ifStatementsHold: Level;
+}
+
+const [AWS, YOU, MAKER] = ['AWS', 'you', 'the maker of the hardware'];
+const [KMS, SERVICE, HSM, YOURS] = ['KMS', 'the service', 'CloudHSM', 'your machine'];
+const [key, material] = ['key', 'material'];
+
+const holds = (process: string): FactWithoutBasis => ({ fact: 'mem', process, secret: material });
+const uses = (process: string): FactWithoutBasis => ({ fact: 'live', process, key });
+const serverSide: readonly FactWithoutBasis[] = [uses(KMS), { fact: 'passes', process: SERVICE, key }];
+
+const arrangements: Readonly<Record<Exclude<Arrangement, 'unknown'>, readonly FactWithoutBasis[]>> = {
+  // Data that needs no key is as exposed as data whose key lies beside it.
+  none: [
+    { fact: 'place', place: 'disk', kind: 'disk', host: SERVICE },
+    { fact: 'stored', secret: material, place: 'disk', under: CLEAR },
+  ],
+  // The key is in an account of AWS, whose administrators can use it as any customer uses theirs.
+  'aws-owned': [
+    holds(KMS),
+    ...serverSide,
+    { fact: 'keeper', party: AWS, secret: 'credential' },
+    { fact: 'accepts', process: KMS, credential: 'credential', key, for: 'use' },
+    { fact: 'extractable', process: KMS, material, answer: 'no' },
+    { fact: 'reachable', process: KMS },
+  ],
+  'aws-managed': [holds(KMS), ...serverSide],
+  imported: [holds(KMS), ...serverSide],
+  kms: [holds(KMS), ...serverSide],
+  // KMS keeps the credentials of a store, so the facts are the same while the store is disconnected.
+  cloudhsm: [holds(HSM), ...serverSide],
+  external: [holds(YOURS), ...serverSide],
+  'in-front': [holds(YOURS), uses(YOURS), { fact: 'passes', process: YOURS, key }],
+};
+
+/** Each machine runs one process of the same name. The rules need a root on each, which on AWS's is not AWS. */
+const machines: readonly FactWithoutBasis[] = [
+  { fact: 'party', party: AWS, kind: 'host-provider', owner: AWS },
+  { fact: 'party', party: MAKER, kind: 'root', owner: MAKER },
+  { fact: 'party', party: YOU, kind: 'tenant', owner: TENANT },
+  { fact: 'root', party: YOU, host: YOURS },
+  ...[KMS, SERVICE, HSM].flatMap((host): FactWithoutBasis[] => [
+    { fact: 'provider', party: AWS, host },
+    { fact: 'root', party: MAKER, host },
+  ]),
+  ...[KMS, SERVICE, HSM, YOURS].map(
+    (host): FactWithoutBasis => ({
+      fact: 'proc',
+      process: host,
+      role: 'engine',
+      host,
+      user: host,
+      state: 'run',
+    }),
+  ),
+];
+
+const actor: Actor = { id: AWS, kind: 'host-provider', parties: [AWS], isOperators: false };
+const judged = new Map<string, Level>();
+
+function levelWith(arrangement: Arrangement, sealed: readonly string[]): Level {
+  if (arrangement === 'unknown') return 'not-known';
+  return judged.getOrInsertComputed([arrangement, ...sealed].join(), () => {
+    const facts = withBasis(
+      assumed('AWS documents its services so'),
+      ...machines,
+      ...arrangements[arrangement],
+      ...sealed.map((host): FactWithoutBasis => ({ fact: 'sealedmem', host })),
+      { fact: 'material', key, material },
+      { fact: 'came', material, from: arrangement === 'imported' ? 'outside' : 'inside' },
+    );
+    const verdicts = verdictsOf(judge({ at: new Date(0).toISOString(), facts }, { key }));
+    const ask = (question: Question) => cell(verdicts(actor, question), actor);
+    return levelOf({ M: ask('M'), U: ask('U'), P: ask('P') });
+  });
+}
+
+/** Returns the levels of data in a service. With `noOperators: 'stated'`, they are also those of a key alone. */
+export function judgeArrangement(
+  arrangement: Arrangement,
+  noOperators?: KindFacts['noOperators'],
+): TwoLevels {
+  const [open, sealed] = [levelWith(arrangement, [HSM, KMS]), levelWith(arrangement, [HSM, KMS, SERVICE])];
+  // The instances that use a volume are not examined, so it is not known whether the statement covers them.
+  const stated = noOperators === 'stated' ? sealed : worstLevel([sealed, 'not-known']);
+  return { possible: levelWith(arrangement, [HSM]), ifStatementsHold: noOperators ? stated : open };
+}
+
+export interface ProtectionWords {
+  readonly name: string;
+  /** Who has the key material? */
+  readonly material: string;
+  /** Can AWS use the key? */
+  readonly use: string;
+  /** Would you see that? */
+  readonly seen: string;
+  /** Can you cut it off? */
+  readonly cutOff: string;
+}
+
+const inKms = {
+  use: 'Yes',
+  seen: 'Only if AWS writes it to CloudTrail',
+  cutOff: 'Only by asking AWS to disable or delete the key',
+} as const;
+
+export const protectionWords: Readonly<Record<Protection, ProtectionWords>> = {
+  none: {
+    name: 'Not encrypted',
+    material: 'There is no key',
+    use: 'It needs no key',
+    seen: 'No',
+    cutOff: 'No',
+  },
+  'aws-owned': {
+    name: 'Key that AWS owns',
+    material: 'AWS, in its own account',
+    use: 'Yes',
+    seen: 'No',
+    cutOff: 'No',
+  },
+  'aws-managed': { ...inKms, name: 'Key that AWS manages', material: 'AWS, in KMS', cutOff: 'No' },
+  imported: { ...inKms, name: 'Imported key', material: 'AWS, in KMS, and whoever has a copy' },
+  kms: { ...inKms, name: 'Your key, made in KMS', material: 'AWS, in KMS' },
+  unknown: {
+    name: 'Not known',
+    material: 'Not known',
+    use: 'Not known',
+    seen: 'Not known',
+    cutOff: 'Not known',
+  },
+  cloudhsm: {
+    name: 'Key in CloudHSM',
+    material: 'Your HSMs, which AWS hosts',
+    use: 'Yes, even if the store is disconnected: KMS keeps the password',
+    seen: 'Only in logs that pass through AWS',
+    cutOff: 'Yes, by changing the password of kmsuser in the HSMs. Your own access ends too',
+  },
+  external: {
+    name: 'External key (XKS)',
+    material: 'Your key manager. If that runs on AWS, the answer is worse',
+    use: 'Yes, even if the store is disconnected: KMS keeps the credential',
+    seen: "Your proxy sees each call, but cannot tell AWS's from yours",
+    cutOff: 'Yes, at your proxy, except for cached data keys. Your own access ends too',
+  },
+};

@@ -1,0 +1,168 @@
+/** Finds what needs a decision, most important first. */
+import type { Topic } from '../collect/calls.ts';
+import type { Access } from '../collect/keys.ts';
+import type { Opening } from '../collect/outsiders.ts';
+import type { AccountSurvey } from '../collect/survey.ts';
+import { findCheapWay } from './cheap-way.ts';
+import type { AwsInventory, JudgedKey, JudgedResource } from './inventory.ts';
+
+export const findingKinds = [
+  'cheap-way',
+  'imported',
+  'unencrypted',
+  'public',
+  'other-accounts',
+  'key-at-risk',
+] as const;
+export type FindingKind = (typeof findingKinds)[number];
+
+interface FindingRow {
+  readonly title: string;
+  readonly why: string;
+  readonly next: string;
+  /** A gap in one of these topics can hide such a finding. */
+  readonly needs: readonly Topic[];
+}
+
+export const findingRows: Readonly<Record<FindingKind, FindingRow>> = {
+  'cheap-way': {
+    title: 'Signs of the cheap way',
+    why: 'A key that is made in CloudHSM, exported, and imported into KMS saves the price of the HSMs, and loses their protection: KMS has the key material. No API says where imported material came from, so this is evidence, not proof.',
+    next: 'Ask whoever imported the key where it came from. If it must stay in HSMs, encrypt the data again under a key in a key store.',
+    needs: ['keys', 'hsms'],
+  },
+  imported: {
+    title: 'Other imported keys',
+    why: 'KMS has the key material as it has that of any key, and an unknown party may have a copy.',
+    next: 'Find out who has copies of the imported keys, and forbid new imports with a guardrail policy.',
+    needs: ['keys'],
+  },
+  unencrypted: {
+    title: 'Not encrypted',
+    why: 'No key stands between this data and whoever gets a copy of it.',
+    next: 'Encrypt the data that has no key. Volumes, databases and file systems must be copied for that.',
+    needs: ['data'],
+  },
+  public: {
+    title: 'Open to everybody',
+    why: 'Nothing limits these ways in to accounts that you named. A condition may still keep strangers out.',
+    next: 'Close what is open to everybody, unless it is meant to be public.',
+    needs: ['keys', 'data', 'access'],
+  },
+  'other-accounts': {
+    title: 'Open to other accounts',
+    why: 'Accounts outside this report can use these keys, reach this data or assume these roles.',
+    next: 'Check that you know each of the other accounts. Add your own to the report with --profile or --role.',
+    needs: ['keys', 'data', 'access'],
+  },
+  'key-at-risk': {
+    title: 'Data that may be lost',
+    why: 'You cannot read data while its key is unusable, and never again once the key is deleted.',
+    next: 'Restore the keys that are disabled, expiring or about to be deleted, or encrypt their data again.',
+    needs: ['keys', 'data'],
+  },
+};
+
+export interface AwsFinding {
+  readonly kind: FindingKind;
+  /** The ARN of the key, resource, role or backup. */
+  readonly arn: string;
+  /** One sentence, which begins with its name. */
+  readonly text: string;
+  readonly evidence: readonly string[];
+  /** The resources under it, if it is a key. */
+  readonly data: readonly { readonly name: string; readonly arn: string }[];
+}
+
+interface Weighted extends AwsFinding {
+  readonly isDoubtful: boolean;
+}
+
+export const resourceName = ({ kind, name }: JudgedResource): string => `${kind} ${name}`;
+
+/** Within a kind, certain findings come first, and then the keys with the most data. */
+export function collectFindings(
+  { keys, resources }: AwsInventory,
+  surveys: readonly AccountSurvey[],
+): readonly AwsFinding[] {
+  const [backups, events] = [surveys.flatMap((each) => each.backups), surveys.flatMap((each) => each.events)];
+  const uses = resources.flatMap((resource) =>
+    resource.keys.map((key) => ({ key, name: resourceName(resource), arn: resource.arn })),
+  );
+  const byKey = Map.groupBy(uses, ({ key }) => key);
+  const under = (...arns: readonly string[]) =>
+    arns.flatMap((key) => byKey.get(key) ?? []).map(({ name, arn }) => ({ name, arn }));
+
+  const ofImport = (key: JudgedKey): Weighted => {
+    const signs = findCheapWay(key, backups, events);
+    const about = { arn: key.arn, data: under(key.arn), isDoubtful: signs?.isStrong === false };
+    if (signs === undefined)
+      return { ...about, kind: 'imported', text: `Key ${key.name} is imported.`, evidence: [] };
+    return {
+      ...about,
+      kind: 'cheap-way',
+      text: `Key ${key.name} ${signs.summary}.`,
+      evidence: signs.evidence,
+    };
+  };
+  const plain = { evidence: [], data: [], isDoubtful: false };
+  const found: Weighted[] = [
+    ...keys.filter(({ protection }) => protection === 'imported').map(ofImport),
+    ...resources
+      .filter(({ protection }) => protection === 'none')
+      .map(
+        (each): Weighted => ({
+          ...plain,
+          kind: 'unencrypted',
+          arn: each.arn,
+          text: `${resourceName(each)} has no key.`,
+        }),
+      ),
+    // A replica has the same key material, so it also opens the data under the others.
+    ...keys.flatMap((key) => ofAccess(`Key ${key.name}`, key, under(key.arn, ...key.replicas))),
+    ...resources.flatMap((resource) => ofAccess(resourceName(resource), resource)),
+    ...backups.flatMap((backup) => ofAccess(`HSM backup ${backup.id}`, backup)),
+    ...surveys.flatMap(({ roles }) => roles).flatMap((role) => ofAccess(`Role ${role.name}`, role)),
+    ...keys
+      .filter(({ risk, arn }) => risk !== undefined && byKey.has(arn))
+      .map(
+        ({ arn, name, risk }): Weighted => ({
+          ...plain,
+          kind: 'key-at-risk',
+          arn,
+          text: `Key ${name} ${risk}.`,
+          data: under(arn),
+        }),
+      ),
+  ];
+  const rank = ({ kind, isDoubtful }: Weighted) => 2 * findingKinds.indexOf(kind) + Number(isDoubtful);
+  return found
+    .sort((a, b) => rank(a) - rank(b) || b.data.length - a.data.length)
+    .map(({ isDoubtful: _, ...finding }) => finding);
+}
+
+const describe = ({ to, by, doubt }: Opening): string =>
+  doubt ? `may be open to ${to} by ${by}, ${doubt}` : `is open to ${to} by ${by}`;
+
+function ofAccess(
+  name: string,
+  { arn, access }: { arn: string; access: Access | undefined },
+  data: AwsFinding['data'] = [],
+): Weighted[] {
+  const certainFirst =
+    access?.openings.toSorted((a, b) => Number(Boolean(a.doubt)) - Number(Boolean(b.doubt))) ?? [];
+  return [
+    ...Map.groupBy(certainFirst, ({ isPublic }): FindingKind => (isPublic ? 'public' : 'other-accounts')),
+  ].map(([kind, openings]) => {
+    const [first, ...others] = openings.map(describe);
+    const isDoubtful = openings.every(({ doubt }) => doubt);
+    return {
+      kind,
+      arn,
+      text: `${name} ${first}.`,
+      evidence: others.map((text) => `It ${text}.`),
+      data,
+      isDoubtful,
+    };
+  });
+}

@@ -1,0 +1,75 @@
+/** The changes that the report offers, with AWS's list prices and what each does not stop. */
+import { HOURS_PER_YEAR, prices } from '../../cost/prices.ts';
+import type { Level } from '../../levels.ts';
+import { judgeArrangement } from './arrangements.ts';
+
+export interface AwsRemedy {
+  readonly title: string;
+  readonly what: string;
+  /** The level of data that is encrypted again in this way. */
+  readonly becomes?: Level;
+  readonly price: string;
+  readonly doesNotStop: string;
+  /** A page of Lockholm's documentation. */
+  readonly page?: string;
+  /** A service control policy. */
+  readonly policy?: object;
+}
+
+const dollars = (usd: number): string => `$${Math.round(usd).toLocaleString('en-US')}`;
+const perKey = `${dollars(prices.key.usd)} a month for each key`;
+
+/** KMS needs two HSMs in a cluster to create a key. */
+const STORE_HSMS = 2;
+
+/** It does not deny ImportKeyMaterial, which is the only way to restore material that has expired. */
+const guardrail = {
+  Version: '2012-10-17',
+  Statement: [
+    {
+      Sid: 'NoImportedKeys',
+      Effect: 'Deny',
+      Action: 'kms:CreateKey',
+      Resource: '*',
+      Condition: { StringEquals: { 'kms:KeyOrigin': 'EXTERNAL' } },
+    },
+  ],
+};
+
+export const priceNote = `Prices are AWS's list prices for us-east-1 of ${prices.key.read}, without requests. Check them before you decide.`;
+
+export const remedies = (): readonly AwsRemedy[] => [
+  {
+    title: 'Forbid imported keys',
+    what: 'Attach a service control policy, so that nobody takes the cheap way unnoticed.',
+    price: 'Free',
+    doesNotStop:
+      "It changes no answer about AWS. It does not cover existing keys, or the organization's management account.",
+    policy: guardrail,
+  },
+  {
+    title: 'Keep keys in a CloudHSM key store',
+    what: 'The key material stays in HSMs that AWS hosts for you.',
+    becomes: judgeArrangement('cloudhsm').possible,
+    price: `${dollars((STORE_HSMS * prices.hsm.usd * HOURS_PER_YEAR) / 12)} a month for two HSMs in each Region, and ${perKey}`,
+    doesNotStop: 'AWS can still use the key, and its services still see the plaintext.',
+  },
+  {
+    title: "Keep keys behind Lockholm's XKS proxy",
+    what: 'The key material stays on your machine, where you see each call and can refuse it.',
+    becomes: judgeArrangement('external').possible,
+    price: `${perKey}, and your own machines`,
+    doesNotStop:
+      'AWS can use the key until you refuse, and its services still see the plaintext. If the proxy is down, so is your data.',
+    page: 'docs/use/xks-proxy.md',
+  },
+  {
+    title: 'Put Lockholm in front of the bucket',
+    what: 'Objects are encrypted on your machine, and AWS stores only ciphertext.',
+    becomes: judgeArrangement('in-front').possible,
+    price: 'Nothing more on AWS but the transfer of data, and your own machines',
+    doesNotStop:
+      "It covers only S3, and only if Lockholm and its clients run outside AWS. AWS's services cannot process the data. An intruder on your machine can read it, and your government can order you.",
+    page: 'docs/operate/buckets.md',
+  },
+];

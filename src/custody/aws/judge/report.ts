@@ -1,0 +1,107 @@
+/** The report on AWS accounts. `--json` prints this value, and the other outputs are made from it. */
+import { failsLimit, isYes, type Level, levelStyles, levels, parseLevel } from '../../levels.ts';
+import { type Protection, protections } from '../collect/keys.ts';
+import type { RecordingHead } from '../collect/recording.ts';
+import type { Gap } from '../collect/scope.ts';
+import type { AccountSurvey } from '../collect/survey.ts';
+import { type ProtectionWords, protectionWords } from './arrangements.ts';
+import { type AwsFinding, collectFindings, type FindingKind, findingKinds, findingRows } from './findings.ts';
+import { type AwsInventory, takeInventory } from './inventory.ts';
+import { type AwsRemedy, remedies } from './remedies.ts';
+import { awsStatements, type DatedFact, lawFacts, neverExamined } from './sources.ts';
+
+export interface AwsReport extends AwsInventory {
+  readonly at: string;
+  readonly isDemo: boolean;
+  readonly accounts: readonly Pick<AccountSurvey, 'id' | 'regions' | 'skipped'>[];
+  /** Whether AWS can technically read the worst protected data. It is absent if the accounts have no data. */
+  readonly level?: Level;
+  readonly protections: Readonly<Record<Protection, ProtectionWords>>;
+  readonly findings: readonly AwsFinding[];
+  /** The kinds of finding that a gap may hide. */
+  readonly mayHide: readonly FindingKind[];
+  readonly remedies: readonly AwsRemedy[];
+  readonly statements: readonly DatedFact[];
+  readonly law: readonly DatedFact[];
+  readonly neverExamined: readonly string[];
+}
+
+export function buildAwsReport({ at, isDemo }: RecordingHead, surveys: readonly AccountSurvey[]): AwsReport {
+  const inventory = takeInventory(surveys);
+  const level = overallLevel(inventory);
+  // The HSMs matter only for keys that may be imported.
+  const mayImport = inventory.keys.some(({ protection }) => protection === 'imported');
+  const topics = new Set(
+    inventory.gaps.map(({ topic }) => topic).filter((topic) => topic !== 'hsms' || mayImport),
+  );
+  return {
+    at,
+    isDemo,
+    accounts: surveys.map(({ id, regions, skipped }) => ({ id, regions, skipped })),
+    ...(level && { level }),
+    findings: collectFindings(inventory, surveys),
+    mayHide: findingKinds.filter((kind) => findingRows[kind].needs.some((topic) => topics.has(topic))),
+    ...inventory,
+    protections: protectionWords,
+    remedies: remedies(),
+    statements: awsStatements,
+    law: lawFacts,
+    neverExamined,
+  };
+}
+
+const canHideData = ({ topic, arn }: Gap): boolean => topic === 'data' && arn === undefined;
+
+/** Data that is not known may be the worst, so it must not leave the whole at "Yes, for now". */
+function overallLevel({ resources, gaps }: AwsInventory): Level | undefined {
+  const found = new Set(resources.map(({ possible }) => possible));
+  if (gaps.some(canHideData)) found.add('not-known');
+  return (['for-ever', 'not-known', ...levels] as const).find((level) => found.has(level));
+}
+
+export interface ProtectionCount extends ProtectionWords {
+  readonly resources: number;
+  readonly keys: number;
+  readonly possible: Level;
+  /** The levels of its resources, worst first. They depend on the service. */
+  readonly ifStatementsHold: readonly Level[];
+}
+
+/** Returns a row for each kind of protection that some resource has, worst first. */
+export const countProtections = (report: AwsReport): readonly ProtectionCount[] =>
+  protections.flatMap((protection) => {
+    const resources = report.resources.filter((each) => each.protection === protection);
+    const [first] = resources;
+    if (first === undefined) return [];
+    return {
+      ...protectionWords[protection],
+      resources: resources.length,
+      keys: report.keys.filter((each) => each.protection === protection).length,
+      possible: first.possible,
+      ifStatementsHold: levels.filter((level) => resources.some((each) => each.ifStatementsHold === level)),
+    };
+  });
+
+/** A condition of `--fail-if`. */
+export type AwsCheck = { readonly level: Level } | { readonly finding: FindingKind };
+
+/** Returns undefined if the text is neither a level nor a kind of finding. */
+export function parseAwsCheck(text: string): AwsCheck | undefined {
+  const [finding, level] = [findingKinds.find((kind) => kind === text), parseLevel(text)];
+  return finding ? { finding } : level && { level };
+}
+
+/** Returns 3 if the condition holds, 4 if the report cannot exclude that, and otherwise 0. */
+export function runAwsCheck(report: AwsReport, check: AwsCheck): 0 | 3 | 4 {
+  const [holds, notKnown] = [levelStyles['for-ever'].exitCode, levelStyles['not-known'].exitCode];
+  if ('level' in check) {
+    if (report.resources.some(({ possible }) => isYes(possible) && failsLimit(possible, check.level)))
+      return holds;
+    return report.level !== undefined && failsLimit(report.level, check.level) ? notKnown : 0;
+  }
+  // A key with signs of the cheap way is an imported key too.
+  const kinds: readonly FindingKind[] =
+    check.finding === 'imported' ? ['cheap-way', 'imported'] : [check.finding];
+  if (report.findings.some(({ kind }) => kinds.includes(kind))) return holds;
+  return report.mayHide.includes(check.finding) ? notKnown : 0;
+}

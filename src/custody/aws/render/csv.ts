@@ -1,0 +1,93 @@
+/** One row for each resource and key, and for each other subject of a finding or gap (RFC 4180). */
+import { printable } from '../../../core/printable.ts';
+import { levelWords } from '../../levels.ts';
+import type { JudgedKey, JudgedResource } from '../judge/inventory.ts';
+import type { AwsReport } from '../judge/report.ts';
+import { DEMO, outsidersText } from './words.ts';
+
+const columns = [
+  'kind',
+  'name',
+  'arn',
+  'account',
+  'region',
+  'protection',
+  'covers',
+  'keys',
+  'technically possible',
+  "if AWS's statements hold",
+  'who has the key material',
+  'can AWS use it',
+  'would you see that',
+  'can you cut it off',
+  'outsiders',
+  'findings',
+  'not known',
+] as const;
+type CsvRow = { readonly [Column in (typeof columns)[number]]?: string | undefined };
+
+/** A spreadsheet runs a cell that begins with one of these characters as a formula, unless an apostrophe precedes it. */
+const quote = (text = ''): string =>
+  `"${printable(text)
+    .replace(/^\s*[=+@-]/, "'$&")
+    .replaceAll('"', '""')}"`;
+
+export function awsCsv(report: AwsReport): string {
+  const findings = Map.groupBy(report.findings, ({ arn }) => arn);
+  const gaps = Map.groupBy(report.gaps, ({ arn }) => arn);
+  const remarks = (arn: string): CsvRow => ({
+    arn,
+    findings: findings
+      .get(arn)
+      ?.map(({ kind, text, evidence }) => [`${kind}:`, text, ...evidence].join(' '))
+      .join(' '),
+    'not known': gaps
+      .get(arn)
+      ?.map(({ reason }) => reason)
+      .join('; '),
+  });
+  const judged = (each: JudgedKey | JudgedResource): CsvRow => {
+    const words = report.protections[each.protection];
+    return {
+      ...remarks(each.arn),
+      name: each.name,
+      account: each.account,
+      region: each.region,
+      protection: words.name,
+      'technically possible': levelWords(each.possible),
+      "if AWS's statements hold": levelWords(each.ifStatementsHold),
+      'who has the key material': words.material,
+      'can AWS use it': words.use,
+      'would you see that': words.seen,
+      'can you cut it off': words.cutOff,
+      outsiders: outsidersText(each.access),
+    };
+  };
+  const listed = new Set([...report.resources, ...report.keys].map(({ arn }) => arn));
+  const others = [...new Set([...findings.keys(), ...gaps.keys()])].flatMap((arn) =>
+    arn && !listed.has(arn) ? arn : [],
+  );
+  const rows: CsvRow[] = [
+    ...(report.isDemo ? [{ kind: DEMO }] : []),
+    ...report.resources.map((each) => ({
+      ...judged(each),
+      kind: each.kind,
+      covers: each.covers,
+      keys: each.keys.join(' '),
+    })),
+    ...report.keys.map((each) => ({
+      ...judged(each),
+      kind: 'KMS key',
+      covers: 'the key alone, not the data under it',
+    })),
+    ...others.map((arn) => ({ ...remarks(arn), kind: 'Other' })),
+    ...(gaps.get(undefined) ?? []).map(({ account, region, reason }) => ({
+      kind: 'Not examined',
+      account,
+      region,
+      'not known': reason,
+    })),
+  ];
+  const lines = [columns, ...rows.map((row) => columns.map((column) => row[column]))];
+  return lines.map((cells) => `${cells.map((text) => quote(text)).join(',')}\r\n`).join('');
+}

@@ -1,0 +1,180 @@
+/** The report as one page for a board. It has no script, and loads nothing. */
+import { type Html, html } from '../../html/escape.ts';
+import { type Level, levelStyles, levels, levelWords } from '../../levels.ts';
+import type { TwoLevels } from '../judge/arrangements.ts';
+import { type AwsFinding, type FindingKind, findingKinds, findingRows } from '../judge/findings.ts';
+import { type AwsRemedy, priceNote } from '../judge/remedies.ts';
+import { type AwsReport, countProtections } from '../judge/report.ts';
+import { type DatedFact, lawNote } from '../judge/sources.ts';
+import { awsStyle } from './style.ts';
+import {
+  answerReason,
+  answerWords,
+  count,
+  DEMO,
+  dataText,
+  groupGaps,
+  nextStep,
+  outsidersText,
+  QUESTION,
+  scopeText,
+  some,
+} from './words.ts';
+
+/** Longer lists are left to the CSV. */
+const MOST_FINDINGS = 10;
+const MOST_ROWS = 500;
+const [POSSIBLE, STATED] = ['Technically possible', "If AWS's statements hold"];
+
+export const awsPage = (report: AwsReport): string =>
+  html`<!doctype html>
+<html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">
+<meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">
+<title>${report.isDemo ? 'DEMO: ' : ''}Who can read your data on AWS?</title><style>${awsStyle}</style></head>
+<body><header><div><b>Lockholm</b><span>${scopeText(report)}</span></div></header><main>
+${report.isDemo ? html`<p class="demo">${DEMO}</p>` : ''}
+<h1>${QUESTION}</h1>
+<div class="two"><div class="answer ${report.level ?? 'not-known'}"><b>${answerWords(report)}</b><p>${answerReason(report)}</p></div>
+<div class="card"><h3>Next step</h3>${report.findings.slice(0, 1).map(({ text }) => html`<p>${text}</p>`)}<p>${nextStep(report)}</p></div></div>
+${report.gaps.length > 0 ? html`<p class="soft">This report is incomplete: see <a href="#gaps">what was not examined</a>.</p>` : ''}
+${report.resources.length > 0 ? [picture(report), protectionTable(report)] : ''}
+<h2>Findings, most important first</h2>
+${findingKinds.map((kind) => findingsOfKind(report, kind))}
+<h2>What you can do</h2><div class="two">${report.remedies.map(remedyCard)}</div>
+<p class="soft">${priceNote} What AWS could read before a change stays read.</p>
+${gapsSection(report)}
+<h2>What AWS states</h2><p class="soft">This report cannot check these statements.</p>${datedFacts(report.statements)}
+<h2>What the law says</h2><p class="soft">${lawNote} The answers say what is possible, not what is lawful or likely.</p>${datedFacts(report.law)}
+<h2>Every resource and key</h2>${lists(report)}
+</main></body></html>
+`.toString();
+
+const chip = (level: Level): Html => html`<span class="level ${level}">${levelWords(level)}</span>`;
+const bullets = (items: readonly (string | Html)[]): Html =>
+  html`<ul>${items.map((item) => html`<li>${item}</li>`)}</ul>`;
+
+/** On a phone, each row becomes a block whose cells are labelled. */
+function table(head: readonly string[], rows: readonly (readonly (string | Html)[])[]): Html {
+  const label = (index: number) => (head[index] ?? '').replace(/[^?]$/, '$&:');
+  const cell = (content: string | Html, index: number) =>
+    index === 0
+      ? html`<th scope="row">${content}</th>`
+      : html`<td data-label="${label(index)}">${content}</td>`;
+  return html`<table><thead><tr>${head.map((name) => html`<th scope="col">${name}</th>`)}</tr></thead>
+<tbody>${rows.map((row) => html`<tr>${row.map(cell)}</tr>`)}</tbody></table>`;
+}
+
+function picture({ resources }: AwsReport): Html {
+  const bar = (column: keyof TwoLevels) => {
+    const parts = levels.flatMap((level) => {
+      const n = resources.filter((each) => each[column] === level).length;
+      const words = n / resources.length > 0.2 ? html` <i>${levelWords(level)}</i>` : '';
+      return n === 0
+        ? []
+        : {
+            text: `${n} ${levelWords(level)}`,
+            part: html`<span class="${level}" style="flex: ${n} 1 0; min-width: ${String(n).length + 3}ch">${n}${words}</span>`,
+          };
+    });
+    return html`<div class="bar" role="img" aria-label="${parts.map(({ text }) => text).join('; ')}">${parts.map(({ part }) => part)}</div>`;
+  };
+  const shown = levels.filter((level) =>
+    resources.some((each) => each.possible === level || each.ifStatementsHold === level),
+  );
+  return html`<h2>How many resources are at each level</h2>
+<div class="chart"><div><b>${POSSIBLE}</b><small>AWS writes and runs the software.</small></div>${bar('possible')}
+<div><b>${STATED}</b><small>It must also not change that.</small></div>${bar('ifStatementsHold')}</div>
+<div class="legend">${shown.map((level) => html`${chip(level)}<span class="soft">${levelStyles[level].meaning}</span>`)}</div>`;
+}
+
+function protectionTable(report: AwsReport): Html {
+  const head = [
+    'Protection',
+    POSSIBLE,
+    STATED,
+    'Who has the key material?',
+    'Can AWS use it?',
+    'Would you see that?',
+    'Can you cut it off?',
+  ];
+  const rows = countProtections(report).map((row) => [
+    html`${row.name}<small>${count(row.resources, 'resource')}</small>`,
+    chip(row.possible),
+    html`${row.ifStatementsHold.map((level) => html`${chip(level)} `)}`,
+    row.material,
+    row.use,
+    row.seen,
+    row.cutOff,
+  ]);
+  return html`<h2>What the keys change</h2>
+<p class="soft">With server-side encryption, AWS's services always see the plaintext, so the rows are ranked by what differs, worst first.
+The second answer depends on the service: AWS states that operators have no access to Lambda, EKS and Nitro instances, but not to the others.
+A bucket is judged by its default for new objects, and older ones may be worse.</p>${table(head, rows)}`;
+}
+
+function findingsOfKind(report: AwsReport, kind: FindingKind): Html {
+  const { title, why, next } = findingRows[kind];
+  const found = report.findings.filter((each) => each.kind === kind);
+  const mayHide = report.mayHide.includes(kind);
+  if (found.length === 0)
+    return html`<div class="card finding"><h3>${title}: ${mayHide ? 'not known' : 'none found'}</h3>${mayHide ? html`<p class="soft">None was found, but not everything could be examined.</p>` : ''}</div>`;
+  const item = (finding: AwsFinding) =>
+    html`${finding.text} ${dataText(finding, MOST_FINDINGS)}<br><code>${finding.arn}</code>${finding.evidence.length > 0 ? bullets(finding.evidence.slice(0, MOST_FINDINGS)) : ''}`;
+  const more = found.length > MOST_FINDINGS ? [`The CSV has the other ${found.length - MOST_FINDINGS}.`] : [];
+  return html`<div class="card finding"><h3>${title}: ${mayHide ? 'at least ' : ''}${found.length}</h3><p class="soft">${why}</p>
+${bullets([...found.slice(0, MOST_FINDINGS).map(item), ...more])}<p><b>Next:</b> ${next}</p></div>`;
+}
+
+const remedyCard = ({ title, what, becomes, price, doesNotStop, page, policy }: AwsRemedy): Html =>
+  html`<div class="card"><h3>${title}</h3><p>${what}</p>
+${becomes ? html`<p>For data that is encrypted again, the answer becomes ${chip(becomes)}</p>` : ''}
+<p><b>Price:</b> ${price}.</p><p><b>Limits:</b> ${doesNotStop}</p>
+${page ? html`<code>${page}</code>` : ''}${policy ? html`<code>${JSON.stringify(policy)}</code>` : ''}</div>`;
+
+function gapsSection({ gaps, accounts, neverExamined }: AwsReport): Html {
+  const rows = groupGaps(gaps).map(([reason, all]) => [
+    reason,
+    [...new Set(all.map(({ region }) => region))].join(', '),
+    [...new Set(all.map(({ account }) => account))].join(', '),
+    some(
+      all.flatMap(({ arn }) => arn ?? []),
+      3,
+    ) || 'Anything that the call would have listed',
+  ]);
+  const scope = accounts.map(
+    ({ id, regions, skipped }) =>
+      `Account ${id} was examined in ${regions.join(', ')}${skipped.length > 0 ? `, and not in ${skipped.join(', ')}` : ''}.`,
+  );
+  return html`<h2 id="gaps">What was not examined</h2>
+${rows.length > 0 ? html`<div class="list">${table(['Not known, because', 'Regions', 'Accounts', 'Affected'], rows)}</div>` : ''}
+${bullets([...scope, ...neverExamined])}`;
+}
+
+const datedFacts = (facts: readonly DatedFact[]): Html =>
+  table(
+    ['Subject', 'In short', 'Source'],
+    facts.map(({ about, says, source, dated }) => [about, says, html`${source}<small>${dated}</small>`]),
+  );
+
+function lists({ resources, keys, protections }: AwsReport): Html {
+  const list = <T extends (typeof resources | typeof keys)[number]>(
+    noun: string,
+    all: readonly T[],
+    note: string,
+    detail: (each: T) => string,
+  ) => {
+    const rows = all
+      .slice(0, MOST_ROWS)
+      .map((each) => [
+        html`${each.name}<small>${each.account}, ${each.region}</small>`,
+        html`${protections[each.protection].name}<small>${detail(each)}</small>`,
+        chip(each.possible),
+        chip(each.ifStatementsHold),
+        outsidersText(each.access),
+      ]);
+    const cut = all.length > MOST_ROWS ? ` These are the worst ${MOST_ROWS}, and the CSV has all.` : '';
+    return html`<details class="list"><summary>${count(all.length, noun)}</summary><p class="soft">${note}${cut}</p>${table(['Name', 'Protection', POSSIBLE, STATED, 'Outsiders'], rows)}</details>`;
+  };
+  return html`${list('resource', resources, 'The worst come first.', ({ kind, covers }) => (covers ? `${kind}: ${covers}` : kind))}
+${list('key', keys, 'These answers are about the key alone. A service that uses it still sees the plaintext.', ({ store = '' }) => store)}`;
+}

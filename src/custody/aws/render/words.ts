@@ -1,0 +1,68 @@
+/** The sentences that the summary and the page share. */
+import { type Level, levelWords } from '../../levels.ts';
+import type { Access } from '../collect/keys.ts';
+import type { Gap } from '../collect/scope.ts';
+import { type AwsFinding, findingRows } from '../judge/findings.ts';
+import type { AwsReport } from '../judge/report.ts';
+
+export const QUESTION = 'Can AWS, or a government through AWS, read your data?';
+export const DEMO = 'DEMO: this account is made up.';
+
+export const count = (n: number, noun: string): string =>
+  `${n.toLocaleString('en-US')} ${noun}${n === 1 ? '' : 's'}`;
+
+/** Joins the first `most` names, and counts the others. */
+export const some = (names: readonly string[], most: number): string =>
+  names.slice(0, most).join(', ') + (names.length > most ? ` and ${names.length - most} more` : '');
+
+export function scopeText({ accounts, at, keys, resources }: AwsReport): string {
+  const regions = new Set(accounts.flatMap((account) => account.regions));
+  const skipped = new Set(accounts.flatMap((account) => account.skipped));
+  const who = accounts.length === 1 ? `Account ${accounts[0]?.id}` : count(accounts.length, 'account');
+  const where = count(regions.size, 'Region') + (skipped.size > 0 ? ` (${skipped.size} left out)` : '');
+  return `${who}, ${where}, ${count(resources.length, 'resource')}, ${count(keys.length, 'key')}, ${at.slice(0, 10)}`;
+}
+
+export const answerWords = ({ level }: AwsReport): string =>
+  level ? levelWords(level) : 'No data was found';
+
+/** Returns the reason for the answer, in one or two sentences. */
+export function answerReason({ level, resources }: AwsReport): string {
+  const at = (wanted: Level) => resources.filter(({ possible }) => possible === wanted).length;
+  const share = (wanted: Level) =>
+    `${at(wanted).toLocaleString('en-US')} of ${count(resources.length, 'resource')}`;
+  if (level === undefined) return 'The examined Regions have no resource of the examined kinds.';
+  if (level === 'for-ever')
+    return `AWS has the key, or needs none, for ${share(level)}. You would not notice if it read them.`;
+  if (level === 'not-known') return 'Not everything could be examined, so count it as yes.';
+  return 'AWS cannot take the keys, but can use them, and its services see the plaintext. Older data may be under other keys.';
+}
+
+export const dataText = ({ data }: AwsFinding, most: number): string =>
+  data.length === 0
+    ? ''
+    : `Under it: ${some(
+        data.map(({ name }) => name),
+        most,
+      )}.`;
+
+export function nextStep({ findings: [first], level, gaps }: AwsReport): string {
+  if (first) return findingRows[first.kind].next;
+  if (level === 'for-ever')
+    return 'An external key store makes the answer "Yes, for now". Only encrypting before AWS sees the data makes it "No".';
+  if (gaps.length > 0) return 'Allow the calls that --print-policy lists, and run this again.';
+  return 'Only encrypting before AWS sees the data makes the answer "No".';
+}
+
+/** The report never says "No" about outsiders, because it does not examine every way in. */
+export function outsidersText(access: Access | undefined): string {
+  if (access === undefined) return 'not examined';
+  if (access.openings.length > 0) return 'found';
+  return access.isComplete ? 'none found' : 'not known';
+}
+
+/** Groups gaps by their reason, the most frequent first. */
+export const groupGaps = (
+  gaps: readonly Gap[],
+): readonly (readonly [reason: string, gaps: readonly Gap[]])[] =>
+  [...Map.groupBy(gaps, ({ reason }) => reason)].sort(([, a], [, b]) => b.length - a.length);
