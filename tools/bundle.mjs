@@ -16,9 +16,20 @@ const addToFront = {
   },
 };
 
+/** The clients of AWS's SDK are taken as ES modules, from which unused commands can be dropped. That saves 3.6 MB. */
+const awsModules = {
+  name: 'aws-modules',
+  resolveId: {
+    filter: { id: /^@aws-sdk\/client-[\w-]+$/ },
+    handler(id, importer) {
+      return this.resolve(`${id}/dist-es/index.js`, importer);
+    },
+  },
+};
+
 const bundle = async (names, codeSplitting) => {
   const input = Object.fromEntries(names.map((program) => [program, inRoot('src', `${program}.ts`)]));
-  const sources = await rolldown({ input, platform: 'node', plugins: frontModule ? [addToFront] : [] });
+  const sources = await rolldown({ input, platform: 'node', plugins: [awsModules, ...(frontModule ? [addToFront] : [])] });
   await sources.write({
     dir,
     entryFileNames: '[name].js',

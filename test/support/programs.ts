@@ -23,6 +23,8 @@ interface Source {
   readonly conda?: string;
   /** Its Go package and version, which `go install` builds. */
   readonly go?: string;
+  /** Its Python requirements. They are installed in a virtual environment of their own, named after the program. */
+  readonly requirements?: string;
   /** The file that shows that it is installed, if the PATH does not. */
   readonly file?: string;
   /** Whether a program on the PATH is recent enough. */
@@ -65,6 +67,7 @@ const sources = {
     command: 'install Go, then npm run test:system',
     go: 'filippo.io/torchwood/cmd/litewitness@v0.6.1',
   },
+  moto: { command: 'apt-get install python3 python3-venv, then npm run test:system', requirements: 'test/custody/aws/requirements.txt' },
   nbdcopy: { command: 'apt-get install libnbd-bin' },
   nginx: { command: 'apt-get install nginx-light', file: '/usr/sbin/nginx' },
   openssl: { command: 'apt-get install openssl', conda: 'openssl' },
@@ -159,7 +162,8 @@ export const findProgram = (name: Program): string | undefined =>
 const isOnPath = (name: string, accepts?: Source['accepts']): boolean =>
   findOnPath(name, accepts) !== undefined;
 
-function provide(name: string, { conda, go, file, accepts }: Source): boolean {
+function provide(name: string, { conda, go, file, requirements, accepts }: Source): boolean {
+  if (requirements !== undefined) return installFromPip(name, requirements);
   if (file !== undefined) return existsSync(file);
   if (!isOnPath(name, accepts) && conda !== undefined && isOnPath('micromamba'))
     installFromConda(name, conda);
@@ -191,6 +195,16 @@ function installFromConda(name: string, conda: string): void {
   const [versioned] = globSync(`**/${name}_v*`, { cwd: prefix });
   symlinkSync(join(prefix, versioned ?? join('bin', name)), join(folder, name));
   renameSync(join(folder, name), join(installed, name));
+}
+
+/** Returns the path of a program in the virtual environment of a Python package. */
+export const inVenv = (name: Program, program: string): string => join(cache, name, 'bin', program);
+
+/** Only one test file may need the program, because two would install into the same folder. */
+function installFromPip(name: string, requirements: string): boolean {
+  const args = [join('tools', 'python-venv.mjs'), join(cache, name), requirements];
+  const cwd = join(import.meta.dirname, '..', '..');
+  return spawnSync(process.execPath, args, { cwd, stdio: ['ignore', 'ignore', 'inherit'] }).status === 0;
 }
 
 function installFromGo(name: string, source: string): void {

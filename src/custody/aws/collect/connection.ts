@@ -1,6 +1,7 @@
 /** Connects to AWS with its own SDK, which finds credentials, endpoints and partitions, and retries throttled calls. */
 import { AssumeRoleCommand, GetCallerIdentityCommand, STSClient } from '@aws-sdk/client-sts';
 import { fromIni } from '@aws-sdk/credential-provider-ini';
+import { NodeHttpHandler } from '@smithy/node-http-handler';
 import { messageOf } from '../../../core/errors.ts';
 import { TaskQueue } from '../../../core/task-queue.ts';
 import { clients, commands } from './commands.ts';
@@ -42,7 +43,8 @@ const settings = ({ profile }: SignIn) => ({
   ...(profile !== undefined && { profile }),
   ...(!process.env.AWS_MAX_ATTEMPTS && { maxAttempts: ATTEMPTS }),
   retryMode: 'adaptive',
-  requestHandler: { connectionTimeout: 10_000, requestTimeout: 60_000, throwOnRequestTimeout: true },
+  // Kinesis's client would choose HTTP/2, which proxies and other servers rarely speak.
+  requestHandler: new NodeHttpHandler({ connectionTimeout: 10_000, requestTimeout: 60_000, throwOnRequestTimeout: true, httpsAgent: { proxyEnv: process.env } }),
 });
 
 /** Finds the account of the credentials. Rejects with SignInError. */
@@ -50,8 +52,8 @@ export async function connectToAws(signIn: SignIn): Promise<AwsConnection> {
   const home = signIn.regions[0] ?? (await configuredRegion(signIn));
   try {
     const credentials = findCredentials(signIn, home);
-    const config = { ...settings(signIn), credentials };
-    const { Account: id, Arn = '' } = await new STSClient({ ...config, region: home }).send(
+    const config = (region: string) => ({ ...settings(signIn), credentials, region });
+    const { Account: id, Arn = '' } = await new STSClient(config(home)).send(
       new GetCallerIdentityCommand(),
     );
     const partition = Arn.split(':')[1];
@@ -67,8 +69,9 @@ const configuredRegion = (signIn: SignIn): Promise<string> =>
 
 function findCredentials(signIn: SignIn, region: string): Credentials {
   const { profile, role } = signIn;
+  const { requestHandler } = settings(signIn);
   // After a misspelt profile, the standard chain would continue with the machine's role, and so with another account.
-  const named = profile !== undefined && { credentials: fromIni({ profile, clientConfig: { region } }) };
+  const named = profile !== undefined && { credentials: fromIni({ profile, clientConfig: { requestHandler } }) };
   const sts = new STSClient({ ...settings(signIn), region, ...named });
   if (role === undefined) return sts.config.credentials;
   const assume = async () => {
@@ -98,7 +101,7 @@ function findCredentials(signIn: SignIn, region: string): Credentials {
     });
 }
 
-function openClients(config: object): Pick<AwsConnection, 'send' | 'close'> {
+function openClients(config: (region: string) => object): Pick<AwsConnection, 'send' | 'close'> {
   const open = new Map<string, { readonly client: Client; sent: number }>();
   const lanes = new TaskQueue();
   const send = ({ call, region, input }: AwsRequest) => {
@@ -106,7 +109,7 @@ function openClients(config: object): Pick<AwsConnection, 'send' | 'close'> {
     const place = `${service} ${region}`;
     const entry = open.getOrInsertComputed(place, () => {
       // A queue's URL comes from an answer, and must not choose where signed requests go.
-      const own = { ...config, region, useQueueUrlAsEndpoint: false, forcePathStyle: hasOwnEndpoint() };
+      const own = { ...config(region), useQueueUrlAsEndpoint: false, forcePathStyle: hasOwnEndpoint() };
       return { client: new clients[service](own) as Client, sent: 0 };
     });
     const command = new (commands[call] as new (input: object) => unknown)(input);

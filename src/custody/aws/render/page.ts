@@ -34,8 +34,9 @@ export const awsPage = (report: AwsReport): string =>
 <body><header><div><b>Lockholm</b><span>${scopeText(report)}</span></div></header><main>
 ${report.isDemo ? html`<p class="demo">${DEMO}</p>` : ''}
 <h1>${QUESTION}</h1>
-<div class="two"><div class="answer ${report.level ?? 'not-known'}"><b>${answerWords(report)}</b><p>${answerReason(report)}</p></div>
-<div class="card"><h3>Next step</h3>${report.findings.slice(0, 1).map(({ text }) => html`<p>${text}</p>`)}<p>${nextStep(report)}</p></div></div>
+<div class="two"><div class="answer ${report.level ?? 'not-known'}"><b>${answerWords(report)}</b><p>${answerReason(report)}</p>
+<p>This is what is technically possible. It does not say that AWS has done it, or would.</p></div>
+<div class="card"><h3>${report.findings.slice(0, 1).map(({ kind }) => findingRows[kind].title)[0] ?? 'What would help'}</h3>${report.findings.slice(0, 1).map(({ text }) => html`<p>${text}</p>`)}<p><b>Next:</b> ${nextStep(report)}</p></div></div>
 ${report.gaps.length > 0 ? html`<p class="soft">This report is incomplete: see <a href="#gaps">what was not examined</a>.</p>` : ''}
 ${report.resources.length > 0 ? [picture(report), protectionTable(report)] : ''}
 <h2>Findings, most important first</h2>
@@ -83,7 +84,7 @@ function picture({ resources }: AwsReport): Html {
   );
   return html`<h2>How many resources are at each level</h2>
 <div class="chart"><div><b>${POSSIBLE}</b><small>AWS writes and runs the software.</small></div>${bar('possible')}
-<div><b>${STATED}</b><small>It must also not change that.</small></div>${bar('ifStatementsHold')}</div>
+<div><b>${STATED}</b><small>And AWS leaves its software unchanged.</small></div>${bar('ifStatementsHold')}</div>
 <div class="legend">${shown.map((level) => html`${chip(level)}<span class="soft">${levelStyles[level].meaning}</span>`)}</div>`;
 }
 
@@ -108,7 +109,8 @@ function protectionTable(report: AwsReport): Html {
   ]);
   return html`<h2>What the keys change</h2>
 <p class="soft">With server-side encryption, AWS's services always see the plaintext, so the rows are ranked by what differs, worst first.
-The second answer depends on the service: AWS states that operators have no access to Lambda, EKS and Nitro instances, but not to the others.
+The second answer depends on the service, because AWS excludes its operators only from KMS, Lambda, EKS and Nitro instances.
+For EBS volumes it is not known, because the types of instances are not examined.
 A bucket is judged by its default for new objects, and older ones may be worse.</p>${table(head, rows)}`;
 }
 

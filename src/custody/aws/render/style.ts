@@ -18,12 +18,13 @@ code, pre { font: .8rem/1.4 ui-monospace, monospace; overflow-wrap: anywhere; wh
 .two { display: grid; grid-template-columns: 1fr 1fr; gap: 1rem; }
 .answer, .card { padding: 1rem 1.25rem; border-radius: .75rem; break-inside: avoid; } .card { border: 1px solid var(--line); }
 .answer { background: var(--back); } .answer b { display: block; color: var(--tone); font-size: 1.75rem; line-height: 1.2; }
-.chart { display: grid; grid-template-columns: 13rem 1fr; gap: .5rem 1rem; align-items: center; margin: 1rem 0; }
+.chart { display: grid; grid-template-columns: 17rem 1fr; gap: .5rem 1rem; align-items: center; margin: 1rem 0; }
 .bar { display: flex; gap: 2px; height: 2.4rem; } .bar span { min-width: 2.4rem; padding: 0 .6rem; border-radius: .3rem; background: var(--back); border-bottom: .3rem solid var(--bar);
   color: var(--tone); font-weight: 650; line-height: 2.2rem; white-space: nowrap; overflow: hidden; }
 .legend { display: grid; grid-template-columns: max-content 1fr; gap: 0 .8rem; align-items: baseline; }
 table { width: 100%; border-collapse: collapse; margin: .6rem 0; font-size: .875rem; }
 th, td { text-align: left; vertical-align: baseline; padding: .45rem .8rem .45rem 0; border-bottom: 1px solid var(--line); } thead th { color: var(--soft); vertical-align: bottom; }
+tbody th { min-width: 10rem; } .list td { min-width: 7rem; } a { color: inherit; }
 .finding { margin: .8rem 0; } .finding > ul > li { margin: .5rem 0; overflow-wrap: anywhere; } .finding ul ul { font-size: .875rem; margin: .1rem 0; }
 summary { cursor: pointer; padding: .4rem 0; font-weight: 600; } .list th { overflow-wrap: anywhere; }
 @media screen and (max-width: 46rem) {

@@ -1,0 +1,129 @@
+/** Examines moto's server, in which seed.py has created every kind of resource, and runs docs/use/aws-accounts.md there. */
+import assert from 'node:assert/strict';
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, before, test } from 'node:test';
+import { promisify } from 'node:util';
+import { regionalKinds } from '../../../src/custody/aws/collect/kinds.ts';
+import type { AwsReport } from '../../../src/custody/aws/judge/report.ts';
+import { lockholm } from '../../support/command-line.ts';
+import { lockholmFunction, runShell, shellBlocks } from '../../support/documents.ts';
+import { programEnvironment } from '../../support/environment.ts';
+import { reservePorts } from '../../support/free-address.ts';
+import { inVenv, requirePrograms } from '../../support/programs.ts';
+import { OTHER, refuseEachCall } from './support.ts';
+
+await requirePrograms('moto', 'bash');
+
+const cwd = mkdtempSync(join(tmpdir(), 'lockholm-moto-'));
+const port = String(await reservePorts());
+const env = {
+  ...programEnvironment,
+  HOME: cwd,
+  AWS_ENDPOINT_URL: `http://127.0.0.1:${port}`,
+  AWS_SHARED_CREDENTIALS_FILE: join(cwd, 'credentials'),
+  // moto answers the calls that it lacks with an error that the SDK would retry.
+  AWS_MAX_ATTEMPTS: '1',
+};
+const moto = spawn(inVenv('moto', 'python'), ['-m', 'moto.server', '--port', port], {
+  env: { ...programEnvironment, MOTO_EC2_LOAD_DEFAULT_AMIS: 'false' },
+  stdio: ['ignore', 'ignore', 'pipe'],
+});
+const read = (file: string) => readFileSync(join(cwd, file), 'utf8');
+const examine = (...args: readonly string[]) => lockholm(['custody', 'aws', '--region', 'us-east-1', ...args], { env, cwd });
+
+let report: AwsReport;
+before(async () => {
+  await new Promise<void>((resolve, reject) => {
+    let log = '';
+    moto.once('exit', () => reject(new Error(log)));
+    moto.stderr.on('data', (chunk) => {
+      log += chunk;
+      if (log.includes('Running on')) resolve();
+    });
+  });
+  const profile = (name: string) => `[${name}]\naws_access_key_id = a\naws_secret_access_key = b\n`;
+  writeFileSync(env.AWS_SHARED_CREDENTIALS_FILE, ['default', 'production', 'staging'].map(profile).join(''));
+  await promisify(execFile)(inVenv('moto', 'python'), [join(import.meta.dirname, 'seed.py')], { env });
+  const { code, stdout, stderr } = await examine('--region', 'eu-west-1', '--json', '--save', 'saved', '--html', 'page', '--csv', 'rows');
+  assert.equal(code, 3, stderr);
+  report = JSON.parse(stdout);
+});
+after(async () => {
+  if (moto.kill('SIGKILL')) await once(moto, 'exit');
+  rmSync(cwd, { recursive: true, force: true });
+});
+
+test('every kind is found, in both Regions, with the protection that it was given', () => {
+  // S3 is one kind more, and moto has no recovery points.
+  assert.equal(new Set(report.resources.map(({ kind }) => kind)).size, regionalKinds.length);
+  const expected = { none: 'none', owned: 'aws-owned', managed: 'aws-managed', kms: 'kms' };
+  const unnamed: string[] = [];
+  for (const { kind, name, protection } of report.resources) {
+    const [, wanted] = Object.entries(expected).find(([prefix]) => name.includes(`${prefix}-`)) ?? [];
+    if (wanted) assert.equal(protection, wanted, name);
+    else unnamed.push(`${kind}: ${protection}`);
+  }
+  assert.deepEqual(unnamed, ['EBS volume: none', 'EBS snapshot: none', 'EBS volume: kms', 'EFS file system: kms']);
+  assert.equal(report.resources.find(({ name }) => name === 'owned-logs')?.region, 'eu-west-1');
+});
+
+test('only the calls that moto lacks are gaps', () => {
+  assert.deepEqual([...new Set(report.gaps.map(({ reason }) => reason.split(' ')[0]))].sort(), [
+    'backup:GetBackupVaultAccessPolicy',
+    'backup:ListRecoveryPointsByBackupVault',
+    'cloudtrail:LookupEvents',
+  ]);
+});
+
+test('policies, a grant, shared snapshots and a role let outsiders in', () => {
+  const open = report.findings.filter(({ kind }) => kind === 'public' || kind === 'other-accounts');
+  assert.deepEqual(
+    open.map(({ text }) => text.replace(/snap-\w+/, 'ID')),
+    [
+      'EBS snapshot ID is open to everybody by sharing.',
+      'ECR repository owned-images is open to everybody by its policy.',
+      'S3 bucket owned-bucket is open to everybody by its policy.',
+      'SQS queue kms-queue is open to everybody by its policy.',
+      `Key alias/shop is open to account ${OTHER} by a grant.`,
+      `RDS snapshot none-snapshot is open to account ${OTHER} by sharing.`,
+      `Role vendor is open to account ${OTHER} by its policy.`,
+    ],
+  );
+});
+
+test('no planted secret is in any output', () => {
+  assert.match(read('saved'), /owned-function/);
+  for (const text of [JSON.stringify(report), ...['saved', 'page', 'rows'].map(read)]) assert.doesNotMatch(text, /planted-secret/);
+});
+
+test('refusing any one call improves no answer', async () => {
+  assert.ok((await refuseEachCall(read('saved'))) > 80);
+});
+
+test('roles make one report, whose accounts are not outsiders to each other', async () => {
+  const roles = ['123456789012', OTHER].flatMap((account) => ['--role', `arn:aws:iam::${account}:role/audit`]);
+  const { stdout, stderr } = await examine('--json', ...roles);
+  const both: AwsReport = JSON.parse(stdout || assert.fail(stderr));
+  assert.deepEqual(both.accounts.map(({ id }) => id), ['123456789012', OTHER]);
+  assert.deepEqual(both.findings.filter(({ kind }) => kind === 'other-accounts'), []);
+});
+
+test('a Region that the account does not have gives one sentence', async () => {
+  const { code, stderr } = await examine('--region', 'eu-wset-1');
+  assert.equal(code, 2);
+  assert.match(stderr, /^lockholm: Account \d+ has no Region eu-wset-1, but only [^\n]*\n$/);
+});
+
+test('the commands of the page run, and exit as it says', async () => {
+  // moto has some 35 Regions, and would take minutes to answer in all.
+  const limited = `${lockholmFunction.replace('lockholm', 'whole')}
+lockholm() { case "$*" in *--demo*|*--from*|*--print*) whole "$@";; *) whole "$@" --region us-east-1;; esac && echo "exit 0" >&2 || echo "exit $?" >&2; }`;
+  const { stdout, stderr } = await runShell([limited, ...shellBlocks('docs/use/aws-accounts.md')].join('\n'), { cwd, env });
+  assert.deepEqual([...stderr.matchAll(/^exit (\d+)$/gm)].map(([, code]) => Number(code)), [0, 0, 3, 3, 3], stderr);
+  const [, sample = ''] = /^```\n(DEMO.*?)^```$/ms.exec(readFileSync(join(import.meta.dirname, '../../../docs/use/aws-accounts.md'), 'utf8')) ?? assert.fail();
+  assert.equal(stdout.slice(0, sample.length), sample);
+});
