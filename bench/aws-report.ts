@@ -19,33 +19,70 @@ const policy = (Action: string, n: number) => ({
   Policy: JSON.stringify({
     Statement: [
       { Effect: 'Allow', Principal: { AWS: n % 10 === 0 ? OTHER : OWN }, Action, Resource: '*' },
-      { Effect: 'Deny', Principal: '*', Action, Resource: '*', Condition: { Bool: { 'aws:SecureTransport': false } } },
+      {
+        Effect: 'Deny',
+        Principal: '*',
+        Action,
+        Resource: '*',
+        Condition: { Bool: { 'aws:SecureTransport': false } },
+      },
     ],
   }),
 });
 
 const recording = recordingWith({
   'kms:ListKeys': { Keys: several(KEYS, (n) => ({ KeyArn: keyOf(n) })) },
-  'kms:DescribeKey': ({ KeyId }) => ({ KeyMetadata: { KeyManager: 'CUSTOMER', KeyState: 'Enabled', Origin: numberIn(KeyId) % 10 === 0 ? 'EXTERNAL' : 'AWS_KMS' } }),
+  'kms:DescribeKey': ({ KeyId }) => ({
+    KeyMetadata: {
+      KeyManager: 'CUSTOMER',
+      KeyState: 'Enabled',
+      Origin: numberIn(KeyId) % 10 === 0 ? 'EXTERNAL' : 'AWS_KMS',
+    },
+  }),
   'kms:GetKeyPolicy': ({ KeyId }) => policy('kms:*', numberIn(KeyId)),
-  's3:ListBuckets': { Buckets: several(RESOURCES / 2, (n) => ({ Name: `bucket-${n}`, BucketRegion: REGION })) },
+  's3:ListBuckets': {
+    Buckets: several(RESOURCES / 2, (n) => ({ Name: `bucket-${n}`, BucketRegion: REGION })),
+  },
   's3:GetBucketPolicy': ({ Bucket }) => policy('s3:*', numberIn(Bucket)),
-  's3:GetBucketEncryption': ({ Bucket }) => ({ ServerSideEncryptionConfiguration: { Rules: [{ ApplyServerSideEncryptionByDefault: { SSEAlgorithm: 'aws:kms', KMSMasterKeyID: keyOf(numberIn(Bucket)) } }] } }),
-  'ec2:DescribeSnapshots': { Snapshots: several(RESOURCES / 2, (n) => ({ SnapshotId: `snap-${n}`, Encrypted: true, KmsKeyId: keyOf(n) })) },
+  's3:GetBucketEncryption': ({ Bucket }) => ({
+    ServerSideEncryptionConfiguration: {
+      Rules: [
+        {
+          ApplyServerSideEncryptionByDefault: {
+            SSEAlgorithm: 'aws:kms',
+            KMSMasterKeyID: keyOf(numberIn(Bucket)),
+          },
+        },
+      ],
+    },
+  }),
+  'ec2:DescribeSnapshots': {
+    Snapshots: several(RESOURCES / 2, (n) => ({
+      SnapshotId: `snap-${n}`,
+      Encrypted: true,
+      KmsKeyId: keyOf(n),
+    })),
+  },
 });
 const { resources, keys } = await reportOf(recording);
 
 const cwd = mkdtempSync(join(tmpdir(), 'lockholm-bench-aws-'));
 try {
   writeFileSync(join(cwd, 'saved'), await recording.format());
-  const usage = 'data:text/javascript,process.on("exit", () => console.error(JSON.stringify(process.resourceUsage())))';
+  const usage =
+    'data:text/javascript,process.on("exit", () => console.error(JSON.stringify(process.resourceUsage())))';
   const command = ['custody', 'aws', '--from', 'saved', '--html', 'page', '--csv', 'rows', '--json'];
   const started = performance.now();
-  const { status, stderr } = spawnSync(process.execPath, ['--import', usage, lockholmMain, ...command], { cwd, stdio: ['ignore', 'ignore', 'pipe'] });
+  const { status, stderr } = spawnSync(process.execPath, ['--import', usage, lockholmMain, ...command], {
+    cwd,
+    stdio: ['ignore', 'ignore', 'pipe'],
+  });
   const seconds = (performance.now() - started) / 1000;
   const { maxRSS, userCPUTime, systemCPUTime }: NodeJS.ResourceUsage = JSON.parse(String(stderr));
   const [mib, cpu] = [maxRSS / 1024, (userCPUTime + systemCPUTime) / 1e6];
-  console.log(`judging ${resources.length} resources under ${keys.length} keys took ${seconds.toFixed(1)} s, ${cpu.toFixed(1)} s of CPU and ${mib.toFixed(0)} MiB`);
+  console.log(
+    `judging ${resources.length} resources under ${keys.length} keys took ${seconds.toFixed(1)} s, ${cpu.toFixed(1)} s of CPU and ${mib.toFixed(0)} MiB`,
+  );
   if (status !== 0 || seconds >= 10 || mib >= 300) process.exitCode = 1;
 } finally {
   rmSync(cwd, { recursive: true, force: true });

@@ -29,7 +29,11 @@ const awsModules = {
 
 const bundle = async (names, codeSplitting) => {
   const input = Object.fromEntries(names.map((program) => [program, inRoot('src', `${program}.ts`)]));
-  const sources = await rolldown({ input, platform: 'node', plugins: [awsModules, ...(frontModule ? [addToFront] : [])] });
+  const sources = await rolldown({
+    input,
+    platform: 'node',
+    plugins: [awsModules, ...(frontModule ? [addToFront] : [])],
+  });
   await sources.write({
     dir,
     entryFileNames: '[name].js',

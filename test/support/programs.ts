@@ -67,7 +67,10 @@ const sources = {
     command: 'install Go, then npm run test:system',
     go: 'filippo.io/torchwood/cmd/litewitness@v0.6.1',
   },
-  moto: { command: 'apt-get install python3 python3-venv, then npm run test:system', requirements: 'test/custody/aws/requirements.txt' },
+  moto: {
+    command: 'apt-get install python3 python3-venv, then npm run test:system',
+    requirements: 'test/custody/aws/requirements.txt',
+  },
   nbdcopy: { command: 'apt-get install libnbd-bin' },
   nginx: { command: 'apt-get install nginx-light', file: '/usr/sbin/nginx' },
   openssl: { command: 'apt-get install openssl', conda: 'openssl' },

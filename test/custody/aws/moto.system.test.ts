@@ -33,7 +33,8 @@ const moto = spawn(inVenv('moto', 'python'), ['-m', 'moto.server', '--port', por
   stdio: ['ignore', 'ignore', 'pipe'],
 });
 const read = (file: string) => readFileSync(join(cwd, file), 'utf8');
-const examine = (...args: readonly string[]) => lockholm(['custody', 'aws', '--region', 'us-east-1', ...args], { env, cwd });
+const examine = (...args: readonly string[]) =>
+  lockholm(['custody', 'aws', '--region', 'us-east-1', ...args], { env, cwd });
 
 let report: AwsReport;
 before(async () => {
@@ -48,7 +49,17 @@ before(async () => {
   const profile = (name: string) => `[${name}]\naws_access_key_id = a\naws_secret_access_key = b\n`;
   writeFileSync(env.AWS_SHARED_CREDENTIALS_FILE, ['default', 'production', 'staging'].map(profile).join(''));
   await promisify(execFile)(inVenv('moto', 'python'), [join(import.meta.dirname, 'seed.py')], { env });
-  const { code, stdout, stderr } = await examine('--region', 'eu-west-1', '--json', '--save', 'saved', '--html', 'page', '--csv', 'rows');
+  const { code, stdout, stderr } = await examine(
+    '--region',
+    'eu-west-1',
+    '--json',
+    '--save',
+    'saved',
+    '--html',
+    'page',
+    '--csv',
+    'rows',
+  );
   assert.equal(code, 3, stderr);
   report = JSON.parse(stdout);
 });
@@ -67,7 +78,12 @@ test('every kind is found, in both Regions, with the protection that it was give
     if (wanted) assert.equal(protection, wanted, name);
     else unnamed.push(`${kind}: ${protection}`);
   }
-  assert.deepEqual(unnamed, ['EBS volume: none', 'EBS snapshot: none', 'EBS volume: kms', 'EFS file system: kms']);
+  assert.deepEqual(unnamed, [
+    'EBS volume: none',
+    'EBS snapshot: none',
+    'EBS volume: kms',
+    'EFS file system: kms',
+  ]);
   assert.equal(report.resources.find(({ name }) => name === 'owned-logs')?.region, 'eu-west-1');
 });
 
@@ -97,7 +113,8 @@ test('policies, a grant, shared snapshots and a role let outsiders in', () => {
 
 test('no planted secret is in any output', () => {
   assert.match(read('saved'), /owned-function/);
-  for (const text of [JSON.stringify(report), ...['saved', 'page', 'rows'].map(read)]) assert.doesNotMatch(text, /planted-secret/);
+  for (const text of [JSON.stringify(report), ...['saved', 'page', 'rows'].map(read)])
+    assert.doesNotMatch(text, /planted-secret/);
 });
 
 test('refusing any one call improves no answer', async () => {
@@ -105,11 +122,20 @@ test('refusing any one call improves no answer', async () => {
 });
 
 test('roles make one report, whose accounts are not outsiders to each other', async () => {
-  const roles = ['123456789012', OTHER].flatMap((account) => ['--role', `arn:aws:iam::${account}:role/audit`]);
+  const roles = ['123456789012', OTHER].flatMap((account) => [
+    '--role',
+    `arn:aws:iam::${account}:role/audit`,
+  ]);
   const { stdout, stderr } = await examine('--json', ...roles);
   const both: AwsReport = JSON.parse(stdout || assert.fail(stderr));
-  assert.deepEqual(both.accounts.map(({ id }) => id), ['123456789012', OTHER]);
-  assert.deepEqual(both.findings.filter(({ kind }) => kind === 'other-accounts'), []);
+  assert.deepEqual(
+    both.accounts.map(({ id }) => id),
+    ['123456789012', OTHER],
+  );
+  assert.deepEqual(
+    both.findings.filter(({ kind }) => kind === 'other-accounts'),
+    [],
+  );
 });
 
 test('a Region that the account does not have gives one sentence', async () => {
@@ -122,8 +148,18 @@ test('the commands of the page run, and exit as it says', async () => {
   // moto has some 35 Regions, and would take minutes to answer in all.
   const limited = `${lockholmFunction.replace('lockholm', 'whole')}
 lockholm() { case "$*" in *--demo*|*--from*|*--print*) whole "$@";; *) whole "$@" --region us-east-1;; esac && echo "exit 0" >&2 || echo "exit $?" >&2; }`;
-  const { stdout, stderr } = await runShell([limited, ...shellBlocks('docs/use/aws-accounts.md')].join('\n'), { cwd, env });
-  assert.deepEqual([...stderr.matchAll(/^exit (\d+)$/gm)].map(([, code]) => Number(code)), [0, 0, 3, 3, 3], stderr);
-  const [, sample = ''] = /^```\n(DEMO.*?)^```$/ms.exec(readFileSync(join(import.meta.dirname, '../../../docs/use/aws-accounts.md'), 'utf8')) ?? assert.fail();
+  const { stdout, stderr } = await runShell(
+    [limited, ...shellBlocks('docs/use/aws-accounts.md')].join('\n'),
+    { cwd, env },
+  );
+  assert.deepEqual(
+    [...stderr.matchAll(/^exit (\d+)$/gm)].map(([, code]) => Number(code)),
+    [0, 0, 3, 3, 3],
+    stderr,
+  );
+  const [, sample = ''] =
+    /^```\n(DEMO.*?)^```$/ms.exec(
+      readFileSync(join(import.meta.dirname, '../../../docs/use/aws-accounts.md'), 'utf8'),
+    ) ?? assert.fail();
   assert.equal(stdout.slice(0, sample.length), sample);
 });

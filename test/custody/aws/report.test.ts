@@ -9,17 +9,32 @@ import { judgeArrangement } from '../../../src/custody/aws/judge/arrangements.ts
 import { type AwsReport, runAwsCheck } from '../../../src/custody/aws/judge/report.ts';
 import { awsCsv } from '../../../src/custody/aws/render/csv.ts';
 import { awsPage } from '../../../src/custody/aws/render/page.ts';
-import { type Answers, keyArn, OTHER, recordingWith, refuse, refuseEachCall, reportOf, reportWith } from './support.ts';
+import {
+  type Answers,
+  keyArn,
+  OTHER,
+  recordingWith,
+  refuse,
+  refuseEachCall,
+  reportOf,
+  reportWith,
+} from './support.ts';
 
-const named = (report: AwsReport, name: string) => report.resources.find((each) => each.name === name) ?? assert.fail(name);
-const texts = (report: AwsReport, kind: string) => report.findings.filter((each) => each.kind === kind).map(({ text }) => text);
+const named = (report: AwsReport, name: string) =>
+  report.resources.find((each) => each.name === name) ?? assert.fail(name);
+const texts = (report: AwsReport, kind: string) =>
+  report.findings.filter((each) => each.kind === kind).map(({ text }) => text);
 
 /** An account with one key, and one bucket under it. */
 const oneKey = (metadata: object): Answers => ({
   'kms:ListKeys': { Keys: [{ KeyArn: keyArn('k') }] },
   'kms:DescribeKey': { KeyMetadata: { KeyManager: 'CUSTOMER', KeyState: 'Enabled', ...metadata } },
   's3:ListBuckets': { Buckets: [{ Name: 'b', BucketRegion: 'eu-central-1' }] },
-  's3:GetBucketEncryption': { ServerSideEncryptionConfiguration: { Rules: [{ ApplyServerSideEncryptionByDefault: { SSEAlgorithm: 'aws:kms', KMSMasterKeyID: 'k' } }] } },
+  's3:GetBucketEncryption': {
+    ServerSideEncryptionConfiguration: {
+      Rules: [{ ApplyServerSideEncryptionByDefault: { SSEAlgorithm: 'aws:kms', KMSMasterKeyID: 'k' } }],
+    },
+  },
   'ec2:DescribeVolumes': { Volumes: [] },
   'ec2:DescribeSnapshots': { Snapshots: [] },
   'rds:DescribeDBInstances': { DBInstances: [] },
@@ -40,7 +55,11 @@ test('the rules give the documented levels: technically, and if the statements h
   ] as const;
   for (const [each, ...levels] of expected) {
     const { possible, ifStatementsHold } = judgeArrangement(each);
-    assert.deepEqual([possible, ifStatementsHold, judgeArrangement(each, 'stated').ifStatementsHold], levels, each);
+    assert.deepEqual(
+      [possible, ifStatementsHold, judgeArrangement(each, 'stated').ifStatementsHold],
+      levels,
+      each,
+    );
   }
   assert.equal(judgeArrangement('kms', 'on Nitro').ifStatementsHold, 'not-known');
 });
@@ -49,11 +68,18 @@ test('a disconnected key store is no better than a connected one', async () => {
   const report = await reportWith(oneKey({ Origin: 'EXTERNAL_KEY_STORE', KeyState: 'Unavailable' }));
   assert.equal(report.level, 'for-now');
   assert.deepEqual(texts(report, 'key-at-risk'), ['Key k is in a key store that is disconnected.']);
-  assert.deepEqual([runAwsCheck(report, { level: 'for-ever' }), runAwsCheck(report, { level: 'for-now' })], [0, 3]);
+  assert.deepEqual(
+    [runAwsCheck(report, { level: 'for-ever' }), runAwsCheck(report, { level: 'for-now' })],
+    [0, 3],
+  );
 });
 
 test('refusing any one call improves no answer, and is listed', async () => {
-  for (const recording of [demoRecording(), recordingWith(oneKey({ Origin: 'AWS_CLOUDHSM' })), recordingWith(oneKey({ Origin: 'EXTERNAL' }))]) {
+  for (const recording of [
+    demoRecording(),
+    recordingWith(oneKey({ Origin: 'AWS_CLOUDHSM' })),
+    recordingWith(oneKey({ Origin: 'EXTERNAL' })),
+  ]) {
     await reportOf(recording);
     assert.ok((await refuseEachCall(await recording.format())) > 30);
   }
@@ -63,7 +89,10 @@ test('a list that cannot be read makes "Yes, for now" not known', async () => {
   for (const answer of [() => refuse('ThrottlingException'), {}, { Volumes: 'many' }, { Volumes: [{}] }]) {
     const report = await reportWith({ ...oneKey({ Origin: 'AWS_CLOUDHSM' }), 'ec2:DescribeVolumes': answer });
     assert.equal(report.level, 'not-known');
-    assert.deepEqual([runAwsCheck(report, { level: 'for-ever' }), runAwsCheck(report, { finding: 'unencrypted' })], [4, 4]);
+    assert.deepEqual(
+      [runAwsCheck(report, { level: 'for-ever' }), runAwsCheck(report, { finding: 'unencrypted' })],
+      [4, 4],
+    );
     assert.equal(runAwsCheck(report, { finding: 'imported' }), 0);
   }
 });
@@ -72,7 +101,14 @@ test('a new value or a missing field is not known, and is listed', async () => {
   const cases: readonly Answers[] = [
     oneKey({ Origin: 'QUANTUM' }),
     oneKey({ Origin: 'AWS_CLOUDHSM', KeyManager: undefined }),
-    { ...oneKey({ Origin: 'AWS_KMS' }), 's3:GetBucketEncryption': { ServerSideEncryptionConfiguration: { Rules: [{ ApplyServerSideEncryptionByDefault: { SSEAlgorithm: 'constructor' } }] } } },
+    {
+      ...oneKey({ Origin: 'AWS_KMS' }),
+      's3:GetBucketEncryption': {
+        ServerSideEncryptionConfiguration: {
+          Rules: [{ ApplyServerSideEncryptionByDefault: { SSEAlgorithm: 'constructor' } }],
+        },
+      },
+    },
   ];
   for (const answers of cases) {
     const report = await reportWith(answers);
@@ -83,9 +119,17 @@ test('a new value or a missing field is not known, and is listed', async () => {
 
 test('settings that a flag would misjudge are read correctly', async () => {
   const report = await reportWith({
-    'rds:DescribeDBClusters': { DBClusters: [{ DBClusterIdentifier: 'aurora', StorageEncrypted: false, StorageEncryptionType: 'sse-rds' }] },
-    'backup:ListBackupVaults': { BackupVaultList: [{ BackupVaultName: 'vault', EncryptionKeyArn: 'alias/contracts' }] },
-    'backup:ListRecoveryPointsByBackupVault': { RecoveryPoints: [{ RecoveryPointArn: 'arn:aws:point', IsEncrypted: false }] },
+    'rds:DescribeDBClusters': {
+      DBClusters: [
+        { DBClusterIdentifier: 'aurora', StorageEncrypted: false, StorageEncryptionType: 'sse-rds' },
+      ],
+    },
+    'backup:ListBackupVaults': {
+      BackupVaultList: [{ BackupVaultName: 'vault', EncryptionKeyArn: 'alias/contracts' }],
+    },
+    'backup:ListRecoveryPointsByBackupVault': {
+      RecoveryPoints: [{ RecoveryPointArn: 'arn:aws:point', IsEncrypted: false }],
+    },
     'secretsmanager:ListSecrets': { SecretList: [{ Name: 'moved', KmsKeyId: 'alias/contracts' }] },
     'secretsmanager:ListSecretVersionIds': { Versions: [{ KmsKeyIds: ['DefaultEncryptionKey'] }] },
     'sqs:ListQueues': { QueueUrls: ['https://sqs/1/queue'] },
@@ -102,14 +146,22 @@ test('the cheap way comes first, and names the key, the cluster, the data and th
   assert.equal(first?.kind, 'cheap-way');
   assert.match(first.text, /alias\/payroll .* cluster-demo2example/);
   assert.ok(first.data.some(({ arn }) => arn === 'arn:aws:s3:::example-payroll'));
-  assert.match(first.evidence.join('\n'), /CreateHsm.*\n.*ImportKeyMaterial, by .*platform\/demo.*\n.*DeleteHsm/);
+  assert.match(
+    first.evidence.join('\n'),
+    /CreateHsm.*\n.*ImportKeyMaterial, by .*platform\/demo.*\n.*DeleteHsm/,
+  );
 });
 
 test('each sign of the cheap way suffices, and without one the key is only imported', async () => {
   const noEvents = { 'cloudtrail:LookupEvents': { Events: [] } };
-  const running = { 'cloudhsm:DescribeClusters': { Clusters: [{ ClusterId: 'cluster-demo2example', Hsms: [{}] }] } };
+  const running = {
+    'cloudhsm:DescribeClusters': { Clusters: [{ ClusterId: 'cluster-demo2example', Hsms: [{}] }] },
+  };
   const first = async (answers: Answers) => (await reportWith(answers)).findings[0]?.text ?? '';
-  assert.match(await first({ ...noEvents, 'cloudhsm:DescribeClusters': { Clusters: [] } }), /payroll was imported within days/);
+  assert.match(
+    await first({ ...noEvents, 'cloudhsm:DescribeClusters': { Clusters: [] } }),
+    /payroll was imported within days/,
+  );
   assert.match(await first(running), /payroll was imported during the short life of an HSM/);
   const report = await reportWith({ ...noEvents, ...running });
   assert.deepEqual([texts(report, 'cheap-way').length, texts(report, 'imported').length], [0, 2]);
@@ -125,28 +177,51 @@ test('earlier key material that expires puts the data at risk', async () => {
 
 test('grants, ACLs, replication and shared HSM backups are findings, and an unseen replica is a gap', async () => {
   const report = await reportWith({
-    ...oneKey({ Origin: 'AWS_KMS', MultiRegionConfiguration: { ReplicaKeys: [{ Arn: 'arn:aws:kms:us-east-1:1:key/k' }] } }),
-    'kms:ListGrants': { Grants: [{ GranteePrincipal: 'ec2.amazonaws.com', IssuingAccount: `arn:aws:iam::${OTHER}:root` }] },
-    's3:GetBucketAcl': { Owner: { ID: 'me' }, Grants: [{ Grantee: { ID: 'me' } }, { Grantee: { URI: 'http://acs/groups/global/AuthenticatedUsers' }, Permission: 'READ' }] },
+    ...oneKey({
+      Origin: 'AWS_KMS',
+      MultiRegionConfiguration: { ReplicaKeys: [{ Arn: 'arn:aws:kms:us-east-1:1:key/k' }] },
+    }),
+    'kms:ListGrants': {
+      Grants: [{ GranteePrincipal: 'ec2.amazonaws.com', IssuingAccount: `arn:aws:iam::${OTHER}:root` }],
+    },
+    's3:GetBucketAcl': {
+      Owner: { ID: 'me' },
+      Grants: [
+        { Grantee: { ID: 'me' } },
+        { Grantee: { URI: 'http://acs/groups/global/AuthenticatedUsers' }, Permission: 'READ' },
+      ],
+    },
     's3:GetPublicAccessBlock': { PublicAccessBlockConfiguration: { IgnorePublicAcls: true } },
-    's3:GetBucketReplication': { ReplicationConfiguration: { Rules: [{ Destination: { Bucket: 'arn:aws:s3:::x', Account: OTHER } }] } },
+    's3:GetBucketReplication': {
+      ReplicationConfiguration: { Rules: [{ Destination: { Bucket: 'arn:aws:s3:::x', Account: OTHER } }] },
+    },
     'cloudhsm:DescribeBackups': { Backups: [{ BackupId: 'backup-1', BackupState: 'READY' }] },
-    'cloudhsm:GetResourcePolicy': { Policy: JSON.stringify({ Statement: { Effect: 'Allow', Principal: { AWS: OTHER }, Action: 'cloudhsm:DescribeBackups' } }) },
+    'cloudhsm:GetResourcePolicy': {
+      Policy: JSON.stringify({
+        Statement: { Effect: 'Allow', Principal: { AWS: OTHER }, Action: 'cloudhsm:DescribeBackups' },
+      }),
+    },
   });
-  assert.deepEqual(texts(report, 'public'), ['S3 bucket b may be open to everybody by its ACL (READ), if the block on public access is lifted.']);
+  assert.deepEqual(texts(report, 'public'), [
+    'S3 bucket b may be open to everybody by its ACL (READ), if the block on public access is lifted.',
+  ]);
   assert.deepEqual(texts(report, 'other-accounts'), [
     `Key k is open to account ${OTHER} by a grant.`,
     `S3 bucket b is open to account ${OTHER} by replication.`,
     `HSM backup backup-1 is open to account ${OTHER} by its policy.`,
     `Role vendor-support is open to account ${OTHER} by its policy.`,
   ]);
-  assert.deepEqual(report.gaps.map(({ reason }) => reason), ['A key has a replica that was not examined']);
+  assert.deepEqual(
+    report.gaps.map(({ reason }) => reason),
+    ['A key has a replica that was not examined'],
+  );
 });
 
 test('all pages are read, and a failed or endless list keeps what arrived', async () => {
   const pages = (last: () => object): Answers => ({
     'sns:GetTopicAttributes': { Attributes: {} },
-    'sns:ListTopics': ({ NextToken }) => (NextToken ? last() : { Topics: [{ TopicArn: 'a' }], NextToken: 'more' }),
+    'sns:ListTopics': ({ NextToken }) =>
+      NextToken ? last() : { Topics: [{ TopicArn: 'a' }], NextToken: 'more' },
   });
   for (const [last, names, reason] of [
     [() => ({ Topics: [{ TopicArn: 'b' }] }), ['a', 'b'], undefined],
@@ -154,7 +229,10 @@ test('all pages are read, and a failed or endless list keeps what arrived', asyn
     [() => ({ NextToken: 'more' }), ['a'], 'sns:ListTopics failed with EndlessPages'],
   ] as const) {
     const { resources, gaps } = await reportWith(pages(last));
-    assert.deepEqual(resources.filter(({ kind }) => kind === 'SNS topic').map(({ name }) => name), names);
+    assert.deepEqual(
+      resources.filter(({ kind }) => kind === 'SNS topic').map(({ name }) => name),
+      names,
+    );
     assert.equal(gaps.find(({ topic }) => topic === 'data')?.reason, reason);
   }
 });
@@ -169,14 +247,21 @@ test('no call is made twice, and keys are described only by their ARN', async ()
   );
   assert.equal(new Set(sent).size, sent.length);
   assert.equal(sent.filter((each) => each.includes('ListBackupVaults')).length, 1);
-  for (const each of sent.filter((text) => text.includes('DescribeKey'))) assert.match(each, /"KeyId":"arn:[^"]*:key\//);
+  for (const each of sent.filter((text) => text.includes('DescribeKey')))
+    assert.match(each, /"KeyId":"arn:[^"]*:key\//);
 });
 
 test('only listed fields are kept, also of events and errors', async () => {
   const recording = recordingWith({
-    'lambda:ListFunctions': { Functions: [{ FunctionName: 'f', Environment: { Variables: { A: 'planted' } }, KMSKeyArn: { a: 'planted' } }] },
+    'lambda:ListFunctions': {
+      Functions: [
+        { FunctionName: 'f', Environment: { Variables: { A: 'planted' } }, KMSKeyArn: { a: 'planted' } },
+      ],
+    },
     'cloudhsm:DescribeClusters': { Clusters: [{ ClusterId: 'c', PreCoPassword: 'planted' }] },
-    'cloudtrail:LookupEvents': { Events: [{ CloudTrailEvent: '{"requestParameters":{"keyId":"kept","token":"planted"}}' }] },
+    'cloudtrail:LookupEvents': {
+      Events: [{ CloudTrailEvent: '{"requestParameters":{"keyId":"kept","token":"planted"}}' }],
+    },
     'sns:ListTopics': () => Promise.reject(new Error('planted')),
   });
   await reportOf(recording);
@@ -187,25 +272,40 @@ test('only listed fields are kept, also of events and errors', async () => {
 test('the saved vector still gives the same answers', async () => {
   const text = readFileSync(join(import.meta.dirname, '..', '..', 'vectors', 'aws-recording.json'), 'utf8');
   const report = await reportOf(Recording.parse(text));
-  assert.deepEqual([report.level, report.resources.length, report.findings[0]?.kind], ['for-ever', 28, 'cheap-way']);
+  assert.deepEqual(
+    [report.level, report.resources.length, report.findings[0]?.kind],
+    ['for-ever', 28, 'cheap-way'],
+  );
 });
 
 test('hostile names cannot inject into the page, the CSV or the terminal', async () => {
   const name = '=cmd|"<script>\u001b[2J\n\u202e';
-  const report = await reportWith({ 'ec2:DescribeVolumes': { Volumes: [{ VolumeId: name, Encrypted: false }] } });
+  const report = await reportWith({
+    'ec2:DescribeVolumes': { Volumes: [{ VolumeId: name, Encrypted: false }] },
+  });
   const [page, csv, summary] = [awsPage(report), awsCsv(report), awsSummary(report, 100).join(' ')];
   assert.ok(page.includes('&lt;script&gt;') && !page.includes('<script'));
   assert.ok(csv.includes(String.raw`"'=cmd|""<script>\u001b[2J\u000a\u202e"`));
   assert.ok(summary.includes('<script>') && !summary.includes('\n'));
-  for (const output of [page, csv, summary]) assert.ok(!output.includes('\u001b') && !output.includes('\u202e'));
+  for (const output of [page, csv, summary])
+    assert.ok(!output.includes('\u001b') && !output.includes('\u202e'));
 });
 
 test('the summary has at most 30 lines of 80 columns, with every protection and finding and long names', async () => {
-  const demo = await reportWith({ 'kms:ListAliases': { Aliases: [{ AliasName: `alias/${'x '.repeat(300)}`, TargetKeyId: '00000000-0000-4000-8000-000000000000' }] } });
+  const demo = await reportWith({
+    'kms:ListAliases': {
+      Aliases: [
+        { AliasName: `alias/${'x '.repeat(300)}`, TargetKeyId: '00000000-0000-4000-8000-000000000000' },
+      ],
+    },
+  });
   const [resource, finding] = [demo.resources[0] ?? assert.fail(), demo.findings[0] ?? assert.fail()];
   const resources = [...demo.resources, { ...resource, protection: 'cloudhsm' as const }];
   for (const level of ['for-ever', 'for-now', 'not-known'] as const) {
-    const lines = awsSummary({ ...demo, level, resources, findings: [...demo.findings, { ...finding, kind: 'imported' }] }, 80);
+    const lines = awsSummary(
+      { ...demo, level, resources, findings: [...demo.findings, { ...finding, kind: 'imported' }] },
+      80,
+    );
     assert.ok(lines.length <= 30 && lines.every(({ length }) => length <= 80), lines.join('\n'));
   }
 });

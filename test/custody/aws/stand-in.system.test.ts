@@ -42,8 +42,11 @@ aws s3api put-bucket-encryption --bucket payroll --server-side-encryption-config
   '{"Rules":[{"ApplyServerSideEncryptionByDefault":{"SSEAlgorithm":"aws:kms","KMSMasterKeyID":"alias/archive"}}]}'
 aws s3api put-object --bucket payroll --key salaries`);
   const hsms = new HsmUser(server);
-  const cluster = await mustRun("aws cloudhsmv2 describe-clusters --query 'Clusters[0].ClusterId' --output text");
-  for (const { HsmId = '' } of (await hsms.cluster(cluster))?.Hsms ?? []) await hsms.deleteHsm(cluster, HsmId);
+  const cluster = await mustRun(
+    "aws cloudhsmv2 describe-clusters --query 'Clusters[0].ClusterId' --output text",
+  );
+  for (const { HsmId = '' } of (await hsms.cluster(cluster))?.Hsms ?? [])
+    await hsms.deleteHsm(cluster, HsmId);
   await hsms.reaches(cluster, ({ Hsms }) => Hsms?.length === 0);
   hsms.client.destroy();
 
@@ -57,14 +60,23 @@ aws iam create-access-key --user-name auditor --query 'AccessKey.[AccessKeyId,Se
   const summary = await run('lockholm custody aws --save saved', auditor);
   assert.equal(summary.code, 3, summary.stderr);
   const [, , findings = ''] = summary.stdout.split('\n\n');
-  assert.match(findings.replaceAll(/\s+/g, ' '), /^Signs of the cheap way \(1\): Key alias\/archive was imported .* Under it: S3 bucket payroll\./);
+  assert.match(
+    findings.replaceAll(/\s+/g, ' '),
+    /^Signs of the cheap way \(1\): Key alias\/archive was imported .* Under it: S3 bucket payroll\./,
+  );
   assert.ok(findings.includes(cluster));
 
   const report: AwsReport = JSON.parse((await run('lockholm custody aws --from saved --json')).stdout);
-  assert.match(report.findings[0]?.evidence.join('\n') ?? '', /has no HSM.*\n.*\n.*CreateHsm.*\n.*ImportKeyMaterial.*\n.*DeleteHsm/);
+  assert.match(
+    report.findings[0]?.evidence.join('\n') ?? '',
+    /has no HSM.*\n.*\n.*CreateHsm.*\n.*ImportKeyMaterial.*\n.*DeleteHsm/,
+  );
   console.log(summary.stdout, report.accounts, [...new Set(report.gaps.map(({ reason }) => reason))]);
   const served = /^(?:kms|cloudhsm|cloudtrail|s3|ec2|iam):/;
-  assert.deepEqual(report.gaps.filter(({ reason }) => served.test(reason)), []);
+  assert.deepEqual(
+    report.gaps.filter(({ reason }) => served.test(reason)),
+    [],
+  );
   await refuseEachCall(readFileSync(join(cwd, 'saved'), 'utf8'));
 
   const read = await run('aws s3api get-object --bucket payroll --key salaries copy', auditor);

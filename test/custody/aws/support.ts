@@ -5,7 +5,12 @@ import { Recording } from '../../../src/custody/aws/collect/recording.ts';
 import { surveyAccount } from '../../../src/custody/aws/collect/survey.ts';
 import { answerAsDemo, demoRecording } from '../../../src/custody/aws/demo.ts';
 import { findingKinds } from '../../../src/custody/aws/judge/findings.ts';
-import { type AwsCheck, type AwsReport, buildAwsReport, runAwsCheck } from '../../../src/custody/aws/judge/report.ts';
+import {
+  type AwsCheck,
+  type AwsReport,
+  buildAwsReport,
+  runAwsCheck,
+} from '../../../src/custody/aws/judge/report.ts';
 import { outsidersText } from '../../../src/custody/aws/render/words.ts';
 
 export const [OWN, OTHER, REGION] = ['111122223333', '444455556666', 'eu-central-1'];
@@ -21,7 +26,10 @@ export const recordingWith = (answers: Answers): Recording =>
   });
 
 export const reportOf = async (recording: Recording): Promise<AwsReport> =>
-  buildAwsReport(recording.head, await Promise.all(recording.head.accounts.map((each) => surveyAccount(recording, each))));
+  buildAwsReport(
+    recording.head,
+    await Promise.all(recording.head.accounts.map((each) => surveyAccount(recording, each))),
+  );
 
 export const reportWith = (answers: Answers): Promise<AwsReport> => reportOf(recordingWith(answers));
 
@@ -29,19 +37,27 @@ export function refuse(name = 'AccessDenied'): never {
   throw Object.assign(new Error('refused'), { name });
 }
 
-const checks: readonly AwsCheck[] = [{ level: 'for-ever' }, { level: 'for-now' }, ...findingKinds.map((finding) => ({ finding }))];
+const checks: readonly AwsCheck[] = [
+  { level: 'for-ever' },
+  { level: 'for-now' },
+  ...findingKinds.map((finding) => ({ finding })),
+];
 
 /** Asserts that each answer of `after` is that of `before`, or is not known. */
 export function assertNoBetter(before: AwsReport, after: AwsReport, what: string): void {
   assert.ok([before.level, 'not-known'].includes(after.level), what);
   for (const check of checks)
-    if (runAwsCheck(before, check) !== 0) assert.notEqual(runAwsCheck(after, check), 0, `${what}: ${JSON.stringify(check)}`);
+    if (runAwsCheck(before, check) !== 0)
+      assert.notEqual(runAwsCheck(after, check), 0, `${what}: ${JSON.stringify(check)}`);
   const earlier = new Map([...before.resources, ...before.keys].map((each) => [each.arn, each]));
   for (const now of [...after.resources, ...after.keys]) {
     const was = earlier.get(now.arn) ?? assert.fail(`${what}: ${now.arn} is new`);
     assert.ok([was.possible, 'not-known'].includes(now.possible), `${what}: ${now.arn}`);
     assert.ok([was.ifStatementsHold, 'not-known'].includes(now.ifStatementsHold), `${what}: ${now.arn}`);
-    assert.ok([outsidersText(was.access), 'not known'].includes(outsidersText(now.access)), `${what}: ${now.arn}`);
+    assert.ok(
+      [outsidersText(was.access), 'not known'].includes(outsidersText(now.access)),
+      `${what}: ${now.arn}`,
+    );
   }
 }
 
@@ -50,9 +66,14 @@ export async function refuseEachCall(text: string): Promise<number> {
   const file: { calls: { call: string }[] } = JSON.parse(text);
   const before = await reportOf(Recording.parse(text));
   for (const refused of file.calls) {
-    const calls = file.calls.map((each) => (each === refused ? { ...each, output: undefined, error: 'Refused' } : each));
+    const calls = file.calls.map((each) =>
+      each === refused ? { ...each, output: undefined, error: 'Refused' } : each,
+    );
     const after = await reportOf(Recording.parse(JSON.stringify({ ...file, calls })));
-    assert.ok(after.gaps.some(({ reason }) => reason === `${refused.call} failed with Refused`), refused.call);
+    assert.ok(
+      after.gaps.some(({ reason }) => reason === `${refused.call} failed with Refused`),
+      refused.call,
+    );
     assertNoBetter(before, after, refused.call);
   }
   return file.calls.length;

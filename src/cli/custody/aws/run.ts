@@ -1,4 +1,5 @@
-import { readFile, writeFile } from 'node:fs/promises';
+import { access, readFile, writeFile } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import { leastPolicy, policyWarning } from '../../../custody/aws/collect/least-policy.ts';
 import { Recording, RecordingError } from '../../../custody/aws/collect/recording.ts';
 import { type AccountSurvey, RegionError, surveyAccount } from '../../../custody/aws/collect/survey.ts';
@@ -40,16 +41,18 @@ export async function runAws(options: AwsOptions): Promise<void> {
     return printNotice(`Warning: ${policyWarning}`);
   }
   const checks = new Map((options.failIf ?? []).map((text) => [text, requireCheck(text)]));
+  // A mistyped folder must not waste a long run.
+  for (const file of [options.save, options.html, options.csv]) if (file) await access(dirname(file));
   const { recording, surveys } = await examine(options).catch((error: unknown) => {
     if (error instanceof RecordingError) throw new Failure(`${options.from}: ${error.message}`, EXIT_USAGE);
     throw error instanceof RegionError ? new Failure(error.message, EXIT_USAGE) : error;
   });
   const report = buildAwsReport(recording.head, surveys);
-  if (options.json) printJson(report);
-  else printLines(awsSummary(report, process.stdout.columns ?? PIPE_WIDTH));
   if (options.save) await writeFile(options.save, await recording.format(), PRIVATE);
   if (options.html) await writeFile(options.html, awsPage(report), PRIVATE);
   if (options.csv) await writeFile(options.csv, awsCsv(report), PRIVATE);
+  if (options.json) printJson(report);
+  else printLines(awsSummary(report, process.stdout.columns ?? PIPE_WIDTH, options.html));
   if (checks.size > 0) enforce(report, checks);
   else if (report.level && !report.isDemo) process.exitCode = levelStyles[report.level].exitCode;
 }

@@ -18,7 +18,8 @@ import { paragraph, textTable, wrapText } from '../../text-layout.ts';
 const MOST_LINES = 30;
 const [NARROWEST, WIDEST] = [80, 120];
 
-export function awsSummary(report: AwsReport, columns: number): readonly string[] {
+/** `page` is the file to which the whole report was written. */
+export function awsSummary(report: AwsReport, columns: number, page?: string): readonly string[] {
   const width = Math.min(Math.max(columns, NARROWEST), WIDEST);
   const head = [
     report.isDemo ? `${DEMO} It is examined as a real one would be.` : scopeText(report),
@@ -31,7 +32,7 @@ export function awsSummary(report: AwsReport, columns: number): readonly string[
     '',
     ...clamp(wrapText(`Next: ${nextStep(report)}`, width), 2),
     ...clamp(wrapText(gapsText(report), width), 2),
-    'For evidence, remedies, prices and sources: --html FILE',
+    `For evidence, remedies, prices and sources, ${page ? `open ${page}` : 'add --html FILE'}.`,
   ];
   return [...head, ...findingLines(report, width, MOST_LINES - head.length - foot.length), ...foot];
 }
@@ -78,6 +79,6 @@ function findingLines({ findings, mayHide }: AwsReport, width: number, lines: nu
 
 function gapsText({ gaps }: AwsReport): string {
   const [first] = groupGaps(gaps);
-  const always = 'Not examined: single objects, other services, some ways of sharing';
-  return first ? `${always}, and ${count(gaps.length, 'gap')}. ${first[0]}.` : `${always}.`;
+  const always = 'Not examined: single objects, other services, and some ways of sharing.';
+  return first ? `${count(gaps.length, 'gap')}. ${gaps.length > 1 ? 'The most frequent: ' : ''}${first[0]}. ${always}` : always;
 }

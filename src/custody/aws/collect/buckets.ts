@@ -3,7 +3,7 @@ import { byType, defineKind, type FoundResource, keyOr, type Named } from './kin
 import { type Opening, policyOpenings, toAccounts, toEverybody, toParty } from './outsiders.ts';
 import type { Scope } from './scope.ts';
 
-const READS = ['s3:GetObject', 's3:GetObjectVersion'];
+const READS = ['s3:GetObject', 's3:GetObjectVersion', 's3:GetObjectVersionForReplication', 's3:PutObjectAcl'];
 
 export async function examineBuckets(home: Scope): Promise<readonly FoundResource[]> {
   // S3 names the Regions only if the request has a parameter.

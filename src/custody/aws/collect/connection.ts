@@ -44,7 +44,12 @@ const settings = ({ profile }: SignIn) => ({
   ...(!process.env.AWS_MAX_ATTEMPTS && { maxAttempts: ATTEMPTS }),
   retryMode: 'adaptive',
   // Kinesis's client would choose HTTP/2, which proxies and other servers rarely speak.
-  requestHandler: new NodeHttpHandler({ connectionTimeout: 10_000, requestTimeout: 60_000, throwOnRequestTimeout: true, httpsAgent: { proxyEnv: process.env } }),
+  requestHandler: new NodeHttpHandler({
+    connectionTimeout: 10_000,
+    requestTimeout: 60_000,
+    throwOnRequestTimeout: true,
+    httpsAgent: { proxyEnv: process.env },
+  }),
 });
 
 /** Finds the account of the credentials. Rejects with SignInError. */
@@ -53,9 +58,7 @@ export async function connectToAws(signIn: SignIn): Promise<AwsConnection> {
   try {
     const credentials = findCredentials(signIn, home);
     const config = (region: string) => ({ ...settings(signIn), credentials, region });
-    const { Account: id, Arn = '' } = await new STSClient(config(home)).send(
-      new GetCallerIdentityCommand(),
-    );
+    const { Account: id, Arn = '' } = await new STSClient(config(home)).send(new GetCallerIdentityCommand());
     const partition = Arn.split(':')[1];
     if (!id || !partition) throw new Error('STS named no account');
     return { account: { id, partition, home, only: signIn.regions }, ...openClients(config) };
@@ -71,7 +74,9 @@ function findCredentials(signIn: SignIn, region: string): Credentials {
   const { profile, role } = signIn;
   const { requestHandler } = settings(signIn);
   // After a misspelt profile, the standard chain would continue with the machine's role, and so with another account.
-  const named = profile !== undefined && { credentials: fromIni({ profile, clientConfig: { requestHandler } }) };
+  const named = profile !== undefined && {
+    credentials: fromIni({ profile, clientConfig: { requestHandler } }),
+  };
   const sts = new STSClient({ ...settings(signIn), region, ...named });
   if (role === undefined) return sts.config.credentials;
   const assume = async () => {

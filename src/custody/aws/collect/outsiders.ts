@@ -64,7 +64,7 @@ const otherAccounts = (scope: Scope, names: readonly (string | undefined)[]): re
 export interface Guarded {
   /** If it ends in `/`, it stands for every ARN that begins with it. */
   readonly arn: string;
-  /** The actions that reveal the data or use the key. */
+  /** The actions that reveal the data, use the key, or let the caller grant itself that. */
   readonly actions: readonly string[];
 }
 
@@ -81,8 +81,9 @@ export function policyOpenings(scope: Scope, text: string | undefined, guarded: 
   const isUnderstood = given.every(
     (each, index) => read[index] || (isObject(each) && each.Effect === 'Deny'),
   );
+  const ignoredDeny = isUnderstood && read.includes(undefined) && { doubt: 'depending on a Deny' };
   const found = [
-    ...callerOpenings(scope, statements, guarded),
+    ...callerOpenings(scope, statements, guarded).map((opening) => ({ ...ignoredDeny, ...opening })),
     ...statements
       .filter(({ effect }) => effect === 'Allow')
       .flatMap((each) => delegatedOpenings(scope, each)),
@@ -93,7 +94,8 @@ export function policyOpenings(scope: Scope, text: string | undefined, guarded: 
 
 /** An Allow counts whichever resource it names, because some services need none. */
 function readStatement(given: unknown): Statement | undefined {
-  if (!isObject(given)) return undefined;
+  // A Deny is dropped if it has NotPrincipal, because an exception may then reach further than we compute.
+  if (!isObject(given) || (given.Effect === 'Deny' && 'NotPrincipal' in given)) return undefined;
   const { Resource: _, NotResource: __, ...rest } = given;
   const statement = given.Effect === 'Allow' ? { ...rest, Resource: '*' } : given;
   try {
