@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { registerAsk } from './custody/ask.ts';
-import { registerCompare } from './custody/compare.ts';
 import { registerAws } from './custody/aws.ts';
+import { registerCompare } from './custody/compare.ts';
 import { registerDeclare } from './custody/declare.ts';
 import { registerExplain } from './custody/explain.ts';
 import { registerLaw } from './custody/law.ts';

@@ -71,7 +71,10 @@ const cases: Readonly<
     [`${other}?`],
   ],
   'a Deny that is not understood': [[allow(), deny(when('Novel', 'a:b', 'c'))], ['everybody?']],
-  'a Deny with an exception': [[allow(), deny({ Principal: undefined, NotPrincipal: { AWS: `arn:aws:iam::${OTHER}:role/r` } })], ['everybody?']],
+  'a Deny with an exception': [
+    [allow(), deny({ Principal: undefined, NotPrincipal: { AWS: `arn:aws:iam::${OTHER}:role/r` } })],
+    ['everybody?'],
+  ],
   'an Allow that is not understood': [[allow(when('Novel', 'a:b', 'c'))], ['everybody?']],
   'a statement that is not an object': [[null], ['everybody?']],
   'a service for another account': [

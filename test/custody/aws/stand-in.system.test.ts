@@ -55,9 +55,10 @@ aws s3api put-object --bucket payroll --key salaries`);
 aws iam put-user-policy --user-name auditor --policy-name audit --policy-document "$(lockholm custody aws --print-policy)"
 aws iam create-access-key --user-name auditor --query 'AccessKey.[AccessKeyId,SecretAccessKey]' --output text`)
   ).split('\t');
-  const auditor = { AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_MAX_ATTEMPTS: '1' };
+  const auditor = { AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY };
 
-  const summary = await run('lockholm custody aws --save saved', auditor);
+  // All Regions of one server share its rate limits, so asking all at once would be throttled.
+  const summary = await run('lockholm custody aws --region us-east-1 --save saved', auditor);
   assert.equal(summary.code, 3, summary.stderr);
   const [, , findings = ''] = summary.stdout.split('\n\n');
   assert.match(
@@ -71,7 +72,6 @@ aws iam create-access-key --user-name auditor --query 'AccessKey.[AccessKeyId,Se
     report.findings[0]?.evidence.join('\n') ?? '',
     /has no HSM.*\n.*\n.*CreateHsm.*\n.*ImportKeyMaterial.*\n.*DeleteHsm/,
   );
-  console.log(summary.stdout, report.accounts, [...new Set(report.gaps.map(({ reason }) => reason))]);
   const served = /^(?:kms|cloudhsm|cloudtrail|s3|ec2|iam):/;
   assert.deepEqual(
     report.gaps.filter(({ reason }) => served.test(reason)),

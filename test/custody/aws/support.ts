@@ -22,7 +22,9 @@ export type Answers = { readonly [Name in CallName]?: object | ((input: Record<s
 export const recordingWith = (answers: Answers): Recording =>
   new Recording(demoRecording().head, async (request) => {
     const answer = answers[request.call];
-    return typeof answer === 'function' ? answer(request.input) : (answer ?? answerAsDemo(request));
+    return typeof answer === 'function'
+      ? answer(request.input as Record<string, string>)
+      : (answer ?? answerAsDemo(request));
   });
 
 export const reportOf = async (recording: Recording): Promise<AwsReport> =>

@@ -1,4 +1,6 @@
 /** The report on AWS accounts in at most 30 lines, whatever the accounts contain. */
+
+import { levelWords } from '../../../core/levels.ts';
 import { type AwsFinding, findingKinds, findingRows } from '../../../custody/aws/judge/findings.ts';
 import { type AwsReport, countProtections } from '../../../custody/aws/judge/report.ts';
 import {
@@ -12,7 +14,6 @@ import {
   QUESTION,
   scopeText,
 } from '../../../custody/aws/render/words.ts';
-import { levelWords } from '../../../custody/levels.ts';
 import { paragraph, textTable, wrapText } from '../../text-layout.ts';
 
 const MOST_LINES = 30;
@@ -80,5 +81,7 @@ function findingLines({ findings, mayHide }: AwsReport, width: number, lines: nu
 function gapsText({ gaps }: AwsReport): string {
   const [first] = groupGaps(gaps);
   const always = 'Not examined: single objects, other services, and some ways of sharing.';
-  return first ? `${count(gaps.length, 'gap')}. ${gaps.length > 1 ? 'The most frequent: ' : ''}${first[0]}. ${always}` : always;
+  return first
+    ? `${count(gaps.length, 'gap')}. ${gaps.length > 1 ? 'The most frequent: ' : ''}${first[0]}. ${always}`
+    : always;
 }

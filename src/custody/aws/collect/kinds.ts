@@ -189,7 +189,12 @@ export const regionalKinds: readonly ExamineKind[] = [
     },
     async openings(_, secret) {
       const answer = await secret.scope.call('secretsmanager:GetResourcePolicy', { SecretId: secret.arn });
-      return byPolicy(secret, answer?.ResourcePolicy, 'secretsmanager:GetSecretValue', 'secretsmanager:PutResourcePolicy');
+      return byPolicy(
+        secret,
+        answer?.ResourcePolicy,
+        'secretsmanager:GetSecretValue',
+        'secretsmanager:PutResourcePolicy',
+      );
     },
   }),
   defineKind({
@@ -225,7 +230,14 @@ export const regionalKinds: readonly ExamineKind[] = [
       return attributes && keyOr(attributes.KmsMasterKeyId, 'none');
     },
     openings: async (_, topic) =>
-      byPolicy(topic, (await topicAttributes(topic))?.Policy, 'sns:Subscribe', 'sns:Receive', 'sns:AddPermission', 'sns:SetTopicAttributes'),
+      byPolicy(
+        topic,
+        (await topicAttributes(topic))?.Policy,
+        'sns:Subscribe',
+        'sns:Receive',
+        'sns:AddPermission',
+        'sns:SetTopicAttributes',
+      ),
   }),
   defineKind({
     kind: 'Log group',
@@ -288,7 +300,13 @@ export const regionalKinds: readonly ExamineKind[] = [
       const answer = await repository.scope.call('ecr:GetRepositoryPolicy', {
         repositoryName: repository.name,
       });
-      return byPolicy(repository, answer?.policyText, 'ecr:BatchGetImage', 'ecr:GetDownloadUrlForLayer', 'ecr:SetRepositoryPolicy');
+      return byPolicy(
+        repository,
+        answer?.policyText,
+        'ecr:BatchGetImage',
+        'ecr:GetDownloadUrlForLayer',
+        'ecr:SetRepositoryPolicy',
+      );
     },
   }),
   defineKind({

@@ -3,11 +3,12 @@
  * with AWS inside every machine that it runs, and with the machines sealed of which AWS states that its operators have
  * no access. Both trust the maker of CloudHSM's devices. A government that can order AWS gets the same answers.
  */
+
+import { type Level, levelOf, worstLevel } from '../../../core/levels.ts';
 import type { Actor } from '../../actors.ts';
 import { assumed, withBasis } from '../../basis.ts';
 import { CLEAR, type FactWithoutBasis, TENANT } from '../../facts.ts';
 import { judge, type Question } from '../../judge.ts';
-import { type Level, levelOf, worstLevel } from '../../levels.ts';
 import { cell } from '../../report/cell.ts';
 import { verdictsOf } from '../../table.ts';
 import type { Protection } from '../collect/keys.ts';

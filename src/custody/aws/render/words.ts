@@ -1,5 +1,5 @@
 /** The sentences that the summary and the page share. */
-import { type Level, levelWords } from '../../levels.ts';
+import { type Level, levelWords } from '../../../core/levels.ts';
 import type { Access } from '../collect/keys.ts';
 import type { Gap } from '../collect/scope.ts';
 import { type AwsFinding, findingRows } from '../judge/findings.ts';
@@ -50,7 +50,8 @@ export function nextStep({ findings: [first], level, gaps }: AwsReport): string 
   if (first) return findingRows[first.kind].next;
   if (level === 'for-ever')
     return 'An external key store makes the answer "Yes, for now". Only encrypting before AWS sees the data makes it "No".';
-  if (gaps.length > 0) return 'Allow the calls that --print-policy lists, and run this again.';
+  if (gaps.length > 0)
+    return 'Close the gaps, and run this again. --print-policy lists the calls that must be allowed.';
   return 'Only encrypting before AWS sees the data makes the answer "No".';
 }
 
