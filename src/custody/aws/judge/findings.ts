@@ -28,7 +28,7 @@ export const findingRows: Readonly<Record<FindingKind, FindingRow>> = {
   'cheap-way': {
     title: 'Signs of the cheap way',
     why: 'A key that is made in CloudHSM, exported, and imported into KMS saves the price of the HSMs, and loses their protection: KMS has the key material. No API says where imported material came from, so this is evidence, not proof.',
-    next: 'Ask whoever imported the key where it came from. If it must stay in HSMs, encrypt the data again under a key in a key store.',
+    next: 'Find out where the key came from. If it must stay in HSMs, move the data to a key in a key store.',
     needs: ['keys', 'hsms'],
   },
   imported: {
