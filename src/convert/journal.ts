@@ -5,93 +5,120 @@
  * Every entry keeps its index and its bytes, so the tree and all checkpoints stay valid. The head records how far the
  * conversion has come, so the next start continues after a kill. The files are deleted only when it is complete.
  */
+
 import { hash } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Log } from '../core/log.ts';
-import type { TileTree } from '../core/tlog/tiles.ts';
 import { type JournalEntry, JournalError } from '../platform/audit/contract.ts';
-import { eventId, isLostEntry, leafHash, parseEnvelope } from '../platform/audit/entry.ts';
+import { eventId, parseEnvelope } from '../platform/audit/entry.ts';
 import type { LogRecord } from '../platform/audit/journal/format.ts';
 import { type LogParts, readHead } from '../platform/audit/journal/head.ts';
 import { importLog } from '../platform/audit/journal/transfer.ts';
 import { notAuthentic } from '../platform/database/row-content.ts';
+import {
+  openReadOnly,
+  openUnverifiedRows,
+  type UnverifiedRows,
+} from '../platform/database/sqlite/inspect.ts';
+import { schemaOf } from '../platform/database/sqlite/migrate.ts';
 import type { SqliteStore } from '../platform/database/sqlite/store.ts';
+import { journalPath, storePath } from '../platform/files/data-files.ts';
 import { syncFolder } from '../platform/files/durable-file.ts';
 import { listIfExists } from '../platform/files/missing-files.ts';
-import { KEPT_FILE, listSegments, readSegments } from './segments/read-segments.ts';
+import { checkChain, checkLeaf, type Leaves, readWithProgress } from './segments/check-segments.ts';
+import { KEPT_FILE, readHeaders } from './segments/read-segments.ts';
 import type { SegmentHeader } from './segments/segment-file.ts';
-import { SegmentReader } from './segments/segment-reader.ts';
 
 export interface JournalConversion extends LogParts {
   readonly folder: string;
   /** The database of a single server, whose outbox may have events that the files lack. */
   readonly database?: Pick<SqliteStore, 'batchIds' | 'batches' | 'dropBatches'> | undefined;
-  /** Returns the tree that the entries must match, if there is one, and the index of its first leaf. */
-  readonly openTree: () => Promise<{ readonly tree: TileTree; readonly first: number } | undefined>;
+  /** A restore begins a new log, so its entries need not match the tree if their chain is whole. */
+  readonly isRestored: boolean;
+  readonly openTree: () => Promise<Leaves | undefined>;
   /** Records the headers of the files, so that a backup can continue them. It may be called again after a kill. */
   readonly keepHeaders: (headers: readonly SegmentHeader[], size: number) => Promise<void>;
-  readonly log: Pick<Log, 'info'>;
+  readonly log: Pick<Log, 'info' | 'warn'>;
 }
 
 const SEGMENT_FILE = /^[0-9]{12}\.(?:log|bodies|idx|accounts)$/;
-const PROGRESS_EVERY = 100_000;
+/** The last schema of a server that kept its journal in segment files. */
+const LAST_SCHEMA = 10;
+const NAMED_LOSSES = 10;
 const [OPENING_BRACE, LINE_FEED] = [0x7b, 0x0a];
+
+/**
+ * Rejects if the conversion of a folder would fail, while the release that wrote it can still open and repair it. The
+ * migration of the database ends that. The rows have not been verified, so the conversion compares the tree again.
+ */
+export async function checkEarlierJournal(
+  data: string,
+  openTree: (rows: UnverifiedRows) => Promise<Leaves | undefined>,
+  log: Pick<Log, 'info'>,
+): Promise<void> {
+  const folder = journalPath(data);
+  const last = (
+    await readHeaders(folder).catch((error) => (isEarlier(data) ? Promise.reject(error) : []))
+  ).at(-1);
+  if (last === undefined || !isEarlier(data)) return;
+  using rows = openUnverifiedRows(storePath(data), true);
+  const leaves = await openTree(rows);
+  for await (const entry of readWithProgress(folder, 'the journal is being checked', log))
+    if (leaves !== undefined) await checkLeaf(leaves, entry, last.first, folder);
+}
+
+function isEarlier(data: string): boolean {
+  if (!existsSync(storePath(data))) return false;
+  using database = openReadOnly(storePath(data), true);
+  return schemaOf(database) <= LAST_SCHEMA;
+}
 
 /** Does nothing if the folder has no segment files. Rejects with JournalError, RowError, StoreError or TlogError. */
 export async function convertJournal(parts: JournalConversion): Promise<void> {
   const { folder, store, database } = parts;
   const names = (await listIfExists(folder)).filter((name) => SEGMENT_FILE.test(name) || name === KEPT_FILE);
-  const isOpen = async () =>
-    (await store.readHead()) !== undefined && !(await readHead(parts)).head.isImporting;
   if (names.length === 0) return;
+  const head = (await store.readHead()) && (await readHead(parts)).head;
   const outbox = await readOutbox(parts);
-  if (!(await isOpen())) await importSegments(parts, [...outbox.values()]);
+  if (head === undefined || head.isImporting) await importSegments(parts, [...outbox.values()]);
+  else if (head.imported === undefined)
+    throw new JournalError(
+      'corrupt',
+      `${folder} has the files of two journals. To continue the earlier one, move all other files away: head, spool-*, *.blocks ` +
+        'and *.index. To continue the later one, move kept.json, *.log, *.bodies, *.idx and *.accounts away. Nothing was changed.',
+    );
   if (outbox.size > 0) await database?.dropBatches([...outbox.keys()]);
   for (const name of names) await rm(join(folder, name));
   await syncFolder(folder);
 }
 
 async function importSegments(parts: JournalConversion, outbox: readonly LogRecord[]): Promise<void> {
-  const { folder, log } = parts;
-  const segments = await listSegments(folder);
-  const headers = await Array.fromAsync(segments, async (first) => {
-    const reader = await SegmentReader.open(folder, first);
-    await reader.close();
-    return reader.header;
-  });
+  const { folder, log, isRestored, openTree } = parts;
+  const headers = await readHeaders(folder);
   if (headers[0] === undefined) return;
-  const { node: name, first } = headers[0];
-  const leaves = await parts.openTree();
+  const [{ node: name, first }, segments] = [headers[0], headers.map((header) => header.first)];
+  if (isRestored) await checkChain(folder, openTree, log);
+  const leaves = isRestored ? undefined : await openTree();
   async function* entries(): AsyncGenerator<JournalEntry> {
     const missing = new Map(outbox.map((event) => [event.id, event]));
-    let next = first;
-    for await (const entry of readSegments(folder)) {
-      if (leaves !== undefined && entry.index >= leaves.first) await requireLeaf(leaves.tree, entry, folder);
-      if (next++ % PROGRESS_EVERY === 0)
-        log.info('the journal is being converted', {
-          entries: entry.index - first,
-          segment: segments.findLastIndex((start) => start <= entry.index) + 1,
-          segments: segments.length,
-        });
+    const lost: number[] = [];
+    let [next, count] = [first, 0];
+    for await (const entry of readWithProgress(folder, 'the journal is being converted', log)) {
+      // The files have no MACs, so without this a forged entry would get one.
+      const isReplaced =
+        leaves !== undefined && (await checkLeaf(leaves, entry, segments.at(-1) ?? first, folder));
+      if ((isReplaced || entry.body.length === 0) && count++ < NAMED_LOSSES) lost.push(entry.index);
       missing.delete(entry.id);
+      next += 1;
       yield entry;
     }
+    if (count > 0) log.warn('entries of the journal were replaced, or have no body', { count, first: lost });
     for (const event of missing.values()) yield { ...event, index: next++ };
   }
   const imported = (size: number) => parts.keepHeaders(headers, size);
   await importLog(parts, { name, first, segments, entries: entries(), imported });
-}
-
-/** The files have no MACs, so without this a forged entry would get one. */
-async function requireLeaf(tree: TileTree, entry: JournalEntry, folder: string): Promise<void> {
-  if (entry.index >= tree.size || (await tree.leaf(entry.index)).equals(leafHash(entry.envelope))) return;
-  if (isLostEntry(entry)) return;
-  throw new JournalError(
-    'corrupt',
-    `The journal cannot be converted: entry ${entry.index} in ${folder} is not the one in its tree. The files are unchanged. ` +
-      'Find out who can write to them, and put back a good copy or restore a backup.',
-  );
 }
 
 /** The migration has turned each row of the outbox into a batch: its envelope, a line feed and its body. */

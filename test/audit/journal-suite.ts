@@ -157,7 +157,7 @@ export function journalSuite(name: string, prepare: (t: TestContext) => Promise<
       await journal.append(event());
       await journal.catchUp();
       const { data, mac }: LogBatch = append.mock.calls[0]?.arguments[0] ?? assert.fail();
-      const insert = (batch: LogBatch) => rows.commit({ batch: store.forCommit(batch) });
+      const insert = (batch: LogBatch) => store.commit(batch, (given) => rows.commit({ batch: given }));
       await insert({ data, mac });
       assert.deepEqual([(await entriesOf(journal)).length, journal.tamperedAt], [1, 0]);
       await insert({ data: Buffer.concat([data, data]), mac });

@@ -137,7 +137,72 @@ describe('an extension that was interrupted', () => {
   });
 });
 
+describe('a writer of the database', () => {
+  async function withDatabase(t: TestContext) {
+    const [folder, { store: database, destroy }] = [await temporaryFolder(t), await temporaryStore()];
+    t.after(destroy);
+    const forge = (id: bigint) => database.commit({ batch: { id, data: Buffer.of(1), mac: Buffer.of(1) } });
+    return { database, forge, start: () => open(folder, { database, isLazy: true }) };
+  }
+
+  it('cannot drop batches of the spool by choosing an id, nor exhaust the ids', async (t) => {
+    const { database, forge, start } = await withDatabase(t);
+    await forge(2n ** 63n - 1n);
+    const [journal, all] = [await start(), events(4)];
+    await forge(3n);
+    const extend = journal.store.extend.bind(journal.store);
+    t.mock.method(journal.store, 'extend').mock.mockImplementationOnce(async (extension) => {
+      for (const each of all.slice(0, 3)) await journal.append(each);
+      return extend(extension);
+    });
+    await journal.catchUp();
+    await journal.journalCommits(database).commit({ event: all[3] ?? assert.fail() });
+    const found = await collect(journal.read(0)).finally(() => journal.close());
+    assert.deepEqual(ids(found.filter((entry) => entryFacts(entry).name !== 'JournalTampered')), ids(all));
+  });
+
+  it('cannot remove the batch of a commit from a running server', async (t) => {
+    const { database, start } = await withDatabase(t);
+    const [journal, committed] = [await start(), event()];
+    await journal.journalCommits(database).commit({ event: committed });
+    await database.dropBatches(await database.batchIds());
+    assert.deepEqual(ids(await collect(journal.read(0)).finally(() => journal.close())), [committed.id]);
+  });
+});
+
+it('calls are refused while numbering keeps failing, and are accepted again afterwards', async (t) => {
+  const journal = await open(await temporaryFolder(t), { isLazy: true });
+  let now = performance.now();
+  t.mock.method(performance, 'now', () => now);
+  const failing = t.mock.method(journal.store, 'extend', () => Promise.reject(new Error('I/O error')));
+  for (const step of [0, 5000]) {
+    now += step + 1;
+    await journal.append(event());
+    await assert.rejects(journal.catchUp(), /I\/O error/);
+  }
+  await assert.rejects(journal.append(event()), /I\/O error/);
+  failing.mock.restore();
+  await journal.catchUp().then(() => journal.append(event()));
+  assert.deepEqual([(await collect(journal.read(0))).length, journal.failure], [3, undefined]);
+  await journal.close();
+});
+
 describe('segments', () => {
+  it('that are damaged stop a rotation of the seal, and still expire', async (t) => {
+    const { folder } = await written(t, 3, { segmentBytes: 1, clock: { now: () => 0 } });
+    await rm(blocksPath(folder, 0, 'index'));
+    await truncate(blocksPath(folder, 0), 500);
+    const journal = await open(folder);
+    await assert.rejects(
+      journal.replaceMacs(() => undefined),
+      damaged('000000000000.blocks'),
+    );
+    journal.keepFrom(Infinity);
+    await journal.expire(-1e5, Infinity);
+    assert.equal(journal.first, 2);
+    await journal.close();
+  });
+
   it('have files that other users cannot read, and take less than 155 bytes for an Encrypt', async (t) => {
     const folder = join(await temporaryFolder(t), 'journal');
     const journal = await open(folder);

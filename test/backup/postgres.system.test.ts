@@ -114,7 +114,8 @@ test('nodes continue the segments of a server on SQLite, in its repository', asy
     folder: join(data, 'journal'),
     store: journalStore(),
     authenticator,
-    log: { info() {} },
+    log: { info() {}, warn() {} },
+    isRestored: true,
     openTree: async () => undefined,
     keepHeaders: (...args) => keepSegmentHeaders(rows, ...args),
   });

@@ -1,13 +1,15 @@
 /** test/fixtures/ converts whole folders of commit 3af76ff0. */
+
 import assert from 'node:assert/strict';
-import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { copyFile, mkdir, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { convertJournal, type JournalConversion } from '../../src/convert/journal.ts';
+import { checkEarlierJournal, convertJournal, type JournalConversion } from '../../src/convert/journal.ts';
 import type { TileTree } from '../../src/core/tlog/tiles.ts';
 import type { EncodedEvent } from '../../src/platform/audit/contract.ts';
 import { leafHash } from '../../src/platform/audit/entry.ts';
 import { openLocalStore } from '../../src/platform/audit/journal/local/store.ts';
+import { journalPath, storePath } from '../../src/platform/files/data-files.ts';
 import { collect, event, NODE, temporaryFolder } from '../audit/sample.ts';
 import { temporaryStore } from '../database/temporary.ts';
 import { journalAuthenticator as authenticator, openJournal } from '../support/journal.ts';
@@ -33,6 +35,7 @@ async function setUp(t: TestContext) {
     events,
     write,
     logged,
+    tree,
     database,
     /** Inserts an event as the migration of the outbox does. */
     async addToOutbox({ id, envelope, body }: EncodedEvent, signed = envelope) {
@@ -42,7 +45,7 @@ async function setUp(t: TestContext) {
       await database.commit({ batch: { data: Buffer.concat([envelope, Buffer.from('\n'), body]), mac } });
     },
     /** `step` runs before and after each durable step. */
-    async convert(step: () => void = () => undefined) {
+    async convert(step: () => void = () => undefined, isRestored = false) {
       const store = await openLocalStore(folder, database);
       const stepped =
         <A extends unknown[], T>(work: (...args: A) => Promise<T>) =>
@@ -55,6 +58,7 @@ async function setUp(t: TestContext) {
       store.extend = stepped(store.extend.bind(store));
       const parts: JournalConversion = {
         folder,
+        isRestored,
         store,
         authenticator,
         database: {
@@ -64,7 +68,7 @@ async function setUp(t: TestContext) {
         },
         openTree: async () => ({ tree: tree as TileTree, first: 0 }),
         keepHeaders: stepped(async () => undefined),
-        log: { info: (_, facts) => logged.push(facts) },
+        log: { info: (_, facts) => logged.push(facts), warn: (_, facts) => logged.push(facts) },
       };
       await convertJournal(parts).finally(() => store.close());
     },
@@ -98,7 +102,7 @@ test('a conversion that is killed at any step continues, and has each entry and 
 test('an entry that is not in the tree gets no MAC, and the conversion continues with a good copy', async (t) => {
   const { events, write, convert, entries } = await setUp(t);
   await write(events.with(4, event()));
-  await assert.rejects(convert(), /entry 4 .* is not the one in its tree/);
+  await assert.rejects(convert(), /entry 4 is not the one in its tree/);
   await assert.rejects(entries(), /the files that were being converted are gone/);
   await write(events);
   await convert();
@@ -123,6 +127,55 @@ test('a forged event in the outbox, a damaged file and a missing segment are ref
     for (const kind of ['log', 'bodies']) await rm(join(folder, `${first}.${kind}`));
     await assert.rejects(convert(), new RegExp(`${first}.log is missing`));
   }
+});
+
+test('a restored segment that its successor does not vouch for is refused, unless the tree has its entries', async (t) => {
+  const { folder, events, tree, logged, write, convert, entries } = await setUp(t);
+  const last = await Array.fromAsync(['log', 'bodies'], async (kind) => {
+    const path = join(folder, `000000000004.${kind}`);
+    return [path, await readFile(path)] as const;
+  });
+  const restore = async (given: readonly EncodedEvent[]) => {
+    await write(given);
+    for (const [path, bytes] of last) await writeFile(path, bytes);
+    await convert(undefined, true);
+  };
+  await assert.rejects(restore(events.with(0, event())), /entry 0 is not the one in its tree/);
+  const repaired = events.with(1, event({ type: 'LockholmEvent', name: 'EntryLost', uses: [] }));
+  tree.size = 3;
+  await assert.rejects(restore(repaired), /segment at entry 4 does not continue/);
+  assert.doesNotMatch((await readdir(folder)).join(), /head/);
+  tree.size = 5;
+  await restore(repaired);
+  assert.deepEqual(await entries(), repaired.map(text));
+  assert.ok(logged.length > 0);
+});
+
+test('a placeholder is reported, and is refused in the last segment', async (t) => {
+  const { events, logged, write, convert } = await setUp(t);
+  const lost = event({ type: 'LockholmEvent', name: 'EntryLost', uses: [] });
+  await write(events.with(4, lost));
+  await assert.rejects(convert(), /entry 4 is not the one/);
+  await write(events.with(3, lost));
+  await convert();
+  assert.deepEqual(logged.at(-1), { count: 1, first: [3] });
+});
+
+test('damage is refused before the database is migrated', async (t) => {
+  const data = await temporaryFolder(t);
+  await mkdir(journalPath(data));
+  await writeSegments(journalPath(data), [[[event()]], [[event()]]]);
+  await copyFile(new URL('../vectors/store/schema-9.db', import.meta.url), storePath(data));
+  const check = () => checkEarlierJournal(data, async () => undefined, { info() {} });
+  await check();
+  await truncate(join(journalPath(data), '000000000000.log'), 300);
+  await assert.rejects(check(), /audit repair of the release that wrote the folder/);
+});
+
+test('files are not deleted if the journal has not imported any', async (t) => {
+  const { folder, convert } = await setUp(t);
+  await (await openJournal(folder, { node: NODE })).close();
+  await assert.rejects(convert(), /the files of two journals/);
 });
 
 test('files that appear after the conversion add no entry', async (t) => {

@@ -19,7 +19,7 @@ import {
 import { assertDefined } from '../../core/ids.ts';
 import { TaskQueue } from '../../core/task-queue.ts';
 import type { JournalEntry, ServerJournal } from '../../platform/audit/contract.ts';
-import { leafHash } from '../../platform/audit/entry.ts';
+import { isLostEntry, leafHash } from '../../platform/audit/entry.ts';
 import type { JournalStore } from '../../platform/audit/journal/store.ts';
 import { type LogSnapshot, snapshotLog } from '../../platform/audit/journal/transfer.ts';
 import { ignoreConflict } from '../../platform/database/conflict.ts';
@@ -76,8 +76,8 @@ export class JournalSegments {
       try {
         const log = await snapshotLog({ store: instant, authenticator });
         const unnumbered = await Array.fromAsync(log.unnumbered());
-        const tail = await this.#advance(log);
-        return { cut, unnumbered, ...this.#filesUpTo(tail) };
+        const { tail, isRepaired } = await this.#advance(log);
+        return { cut, unnumbered, isRepaired, ...this.#filesUpTo(tail) };
       } catch (error) {
         await cut.close();
         throw error;
@@ -85,13 +85,15 @@ export class JournalSegments {
     });
   }
 
-  async #advance(log: LogSnapshot): Promise<Tail> {
+  async #advance(log: LogSnapshot) {
+    let isRepaired = false;
     const { segmentBytes = SEGMENT_BYTES } = this.#parts;
     let tail = this.#tail && this.#tail.segment.first >= log.first ? this.#tail : await this.#load(log);
     this.#tail = tail;
     const partitions = new Set(await log.partitions());
     for await (const entry of log.read(tail.size)) {
       const { id, index } = entry;
+      isRepaired ||= isLostEntry(entry);
       const { first, restoredTo = 0 } = tail.segment;
       const isFull = tail.log + tail.bodies >= segmentBytes && index >= restoredTo;
       if (index > first && (isFull || partitions.has(index))) {
@@ -108,7 +110,7 @@ export class JournalSegments {
     this.#closed = this.#closed.filter(({ first }) => first >= log.first);
     if ((this.#closed[0] ?? tail.segment).first !== log.first)
       throw new BackupError('damaged', `the database has no segment that begins at entry ${log.first}`);
-    return tail;
+    return { tail, isRepaired };
   }
 
   async #load({ first, size }: LogSnapshot): Promise<Tail> {
@@ -142,7 +144,13 @@ export class JournalSegments {
     return { first, previous: Buffer.from(previous, 'hex'), node: this.#parts.journal.name };
   }
 
-  #filesUpTo({ segment: last, size, lastEvent, log, bodies }: Tail): Omit<Instant, 'cut' | 'unnumbered'> {
+  #filesUpTo({
+    segment: last,
+    size,
+    lastEvent,
+    log,
+    bodies,
+  }: Tail): Omit<Instant, 'cut' | 'unnumbered' | 'isRepaired'> {
     const closed = this.#closed;
     const spans = [...closed, last].map((segment, i, all) => ({ segment, end: all[i + 1]?.first ?? size }));
     const encode = this.#encode.bind(this);

@@ -246,7 +246,7 @@ export class PointWriter {
     }
   }
 
-  #describe({ cut, extent: { closed: _, ...journal } }: Instant) {
+  #describe({ cut, isRepaired, extent: { closed: _, ...journal } }: Instant) {
     const {
       source: { node, lockholm, timeline, domain },
       id: repository,
@@ -256,6 +256,7 @@ export class PointWriter {
     const { sealGeneration: seal } = domain.inForce;
     const { schema, position } = cut;
     const hasChanges =
+      !isRepaired &&
       before?.schema === schema &&
       BigInt(before.position) >= BigInt(cut.feedStart) &&
       before.journal.last.first >= journal.first;

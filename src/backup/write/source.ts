@@ -59,6 +59,8 @@ export interface JournalRange {
 export interface Instant {
   readonly cut: StoreCut;
   readonly unnumbered: readonly EncodedEvent[];
+  /** Whether a repair has replaced entries of which earlier points may have the bytes, so that they cannot be continued. */
+  readonly isRepaired: boolean;
   readonly extent: Point['journal'] & { readonly closed: readonly { readonly first: number }[] };
   /** Yields the journal's bytes after an earlier extent, or else those of its last segment. */
   ranges(since?: Point['journal']): AsyncIterable<JournalRange>;

@@ -4,7 +4,7 @@ import { type JournalEntry, JournalError } from '../../platform/audit/contract.t
 import { eventId } from '../../platform/audit/entry.ts';
 import { readFileIfExists } from '../../platform/files/durable-file.ts';
 import { listIfExists } from '../../platform/files/missing-files.ts';
-import { segmentPath, segmentsAmong } from './segment-file.ts';
+import { type SegmentHeader, segmentPath, segmentsAmong } from './segment-file.ts';
 import { isPartlyCreated, SegmentReader } from './segment-reader.ts';
 import { isAtEnd, measureTornWrite } from './torn-write.ts';
 
@@ -22,6 +22,14 @@ export async function listSegments(folder: string): Promise<readonly number[]> {
   if ((segments[0] ?? 0) !== kept) throw missingSegment(folder, kept);
   return segments;
 }
+
+/** Returns the header of each segment, in order. */
+export const readHeaders = async (folder: string): Promise<readonly SegmentHeader[]> =>
+  Array.fromAsync(await listSegments(folder), async (first) => {
+    const reader = await SegmentReader.open(folder, first);
+    await reader.close();
+    return reader.header;
+  });
 
 /** Yields the entries from `from` on. Only the last segment may end in a torn write. Rejects with JournalError. */
 export async function* readSegments(folder: string, from = 0): AsyncGenerator<JournalEntry> {

@@ -97,7 +97,8 @@ export function damaged(path: string, offset: number, why: string): JournalError
   return new JournalError(
     'corrupt',
     `The journal is damaged: ${path}, byte ${offset}: ${why}. Nothing was changed. To get this file back, ` +
-      'run lockholm backup restore into a new folder, and copy both files of the segment from its journal. ' +
+      'run lockholm backup restore into a new folder, and copy both files of the segment from its journal. If no backup ' +
+      'has them, run lockholm audit repair of the release that wrote the folder. ' +
       'To continue without any events, replace the journal folder with an empty one, and keep it.',
   );
 }

@@ -2,49 +2,61 @@
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { keepSegmentHeaders } from '../../backup/write/journal-segments.ts';
-import { convertJournal } from '../../convert/journal.ts';
+import { checkEarlierJournal, convertJournal } from '../../convert/journal.ts';
+import type { Leaves } from '../../convert/segments/check-segments.ts';
+import type { Log } from '../../core/log.ts';
 import { TileTree } from '../../core/tlog/tiles.ts';
 import { readTile } from '../../log/tree/bundle.ts';
-import { bundlesInFolder } from '../../log/tree/bundle-store.ts';
-import { readRecord } from '../../log/tree/stored-tree.ts';
-import { headOf } from '../../platform/audit/tree-rows.ts';
+import { type BundleStore, bundlesInDatabase, bundlesInFolder } from '../../log/tree/bundle-store.ts';
+import type { JournalStore } from '../../platform/audit/journal/store.ts';
+import { headOf, TREE_ROW, treeTable } from '../../platform/audit/tree-rows.ts';
+import type { PostgresStore } from '../../platform/database/postgres/store.ts';
 import type { LogAuthenticator, Rows } from '../../platform/database/rows-contract.ts';
+import type { SqliteStore } from '../../platform/database/sqlite/store.ts';
 import { journalPath, nodePath } from '../../platform/files/data-files.ts';
 import type { StartContext } from '../../settings/start-context.ts';
-import type { StoreAndJournal } from './store-and-journal.ts';
 
-interface ConvertingFront extends StartContext, Pick<StoreAndJournal, 'journalStore' | 'sqlite'> {
+interface ConvertingFront extends StartContext {
+  readonly journalStore: JournalStore;
+  readonly sqlite: SqliteStore | undefined;
+  readonly postgres: PostgresStore | undefined;
   readonly rows: Rows;
   readonly authenticator: LogAuthenticator;
   /** Set after a restore, which MUST have been verified. */
   readonly isRestored: boolean;
 }
 
+async function openTree(rows: Pick<Rows, 'get'>, store: BundleStore): Promise<Leaves | undefined> {
+  const record = (await rows.get(treeTable, TREE_ROW))?.value;
+  if (record === undefined || record.isAbandoned) return undefined;
+  const { first, prefix } = record;
+  const tiles = { get: rows.get.bind(rows), store };
+  return {
+    first,
+    tree: await TileTree.open(headOf(record), first, (...at) => readTile(tiles, prefix, ...at)),
+  };
+}
+
+/** MUST be called before a single server's database is opened, which migrates it. */
+export const checkBeforeMigration = (data: string, log: Log): Promise<void> =>
+  checkEarlierJournal(data, (rows) => openTree(rows, bundlesInFolder(data)), log);
+
 /** Moves the segment files of an earlier release, or of a restore, into the journal's store. */
 export async function importSegmentFiles(front: ConvertingFront): Promise<void> {
-  const { settings, rows, sqlite, isRestored } = front;
+  const { settings, rows, sqlite, postgres, isRestored } = front;
   const folder = journalPath(settings.data);
   // A node reads only the files of the restore that has filled its database.
-  if (sqlite === undefined && !(isRestored && existsSync(folder))) return;
+  if (postgres !== undefined && !(isRestored && existsSync(folder))) return;
   await convertJournal({
     ...front,
     folder,
     store: front.journalStore,
     database: sqlite,
     keepHeaders: (headers, size) => keepSegmentHeaders(rows, headers, size),
-    async openTree() {
-      // A restore begins a new log, which continues the tree only if the journal fits it.
-      const record = isRestored ? undefined : (await readRecord(rows))?.value;
-      if (record === undefined || record.isAbandoned) return undefined;
-      const { first, prefix } = record;
-      const tiles = { get: rows.get.bind(rows), store: bundlesInFolder(settings.data) };
-      return {
-        first,
-        tree: await TileTree.open(headOf(record), first, (...at) => readTile(tiles, prefix, ...at)),
-      };
-    },
+    openTree: () =>
+      openTree(rows, postgres ? bundlesInDatabase(postgres.database) : bundlesInFolder(settings.data)),
   });
-  if (sqlite !== undefined) return;
+  if (postgres === undefined) return;
   await rm(nodePath(settings.data), { force: true });
   await rm(folder, { recursive: true });
 }

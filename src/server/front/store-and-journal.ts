@@ -35,6 +35,7 @@ import { OPERATOR_ACCOUNT } from '../../platform/service/operator/operation.ts';
 import { requireStateOfJournal } from '../../seal/domain-keys/state-row.ts';
 import { endedSeal, fenceSeal } from '../../seal/fence.ts';
 import type { StartContext } from '../../settings/start-context.ts';
+import { checkBeforeMigration } from './convert.ts';
 import { connectToPostgres, waitForRestore } from './postgres.ts';
 
 /** How long to wait for the lock, which a killed front may hold for a moment longer. */
@@ -46,6 +47,7 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
   closing.defer(await lockDataFolder(data, 'front-lock', LOCK_WAIT_MS));
   const postgres =
     settings.store === null ? undefined : await connectToPostgres(settings.store, settings, log);
+  if (postgres === undefined) await checkBeforeMigration(data, log);
   const sqlite = postgres === undefined ? await openSqliteStore(storePath(data)) : undefined;
   const database = closing.adopt(postgres ?? assertDefined(sqlite, 'store'), (open) => open.close());
   await refuseEarlierRows(database, 'the database');

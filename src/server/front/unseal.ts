@@ -49,7 +49,7 @@ export async function unseal(
   if (postgres !== undefined) sealFence.generation = domain.inForce.sealGeneration;
   if (restore !== undefined) await verifyRestored(restore, authenticator);
   const isRestored = restore !== undefined && restore.store !== 'in-place';
-  await importSegmentFiles({ ...opening, ...storage, rows, authenticator, isRestored });
+  await importSegmentFiles({ ...opening, ...storage, postgres, rows, authenticator, isRestored });
   closing.defer(() => audit.finish());
   const recovery = await audit.begin(authenticator, (unchecked) =>
     convertSnapshots({ ...opening, store: unchecked, authenticator, journal: audit.journal }),

@@ -79,8 +79,8 @@ export class Appender {
     const events = eventsOf(change);
     for (const each of events) checkEventSize(each);
     const { event: _event, copies: _copies, ...rows } = change;
-    const committing = this.#write(events, (batch) =>
-      store.commit({ ...rows, batch: this.#parts.store.forCommit(batch) }),
+    const committing = this.#write(events, (encoded) =>
+      this.#parts.store.commit(encoded, (batch) => store.commit({ ...rows, batch })),
     );
     this.#commits.add(committing);
     const result = await committing.finally(() => this.#commits.delete(committing));

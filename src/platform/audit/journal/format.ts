@@ -61,6 +61,8 @@ export interface Head {
   readonly tampered: number;
   /** Set until the entries of a restore or a conversion are all there. */
   readonly isImporting?: true | undefined;
+  /** The size of the journal when that was complete. */
+  readonly imported?: number;
 }
 
 export const blockFacts = (id: string, first: number, header: Uint8Array): MacFacts =>

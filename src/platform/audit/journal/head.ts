@@ -63,7 +63,9 @@ export interface Extension {
   readonly now: number;
   /** Whether the events begin a segment. By default they do after a day, or if the store asks for it. */
   readonly isNewSegment?: boolean | undefined;
-  readonly changes?: Partial<Pick<Head, 'first' | 'writers' | 'horizon' | 'tampered' | 'isImporting'>>;
+  readonly changes?: Partial<
+    Pick<Head, 'first' | 'writers' | 'horizon' | 'tampered' | 'isImporting' | 'imported'>
+  >;
   /** Ids of batches to delete, and of those among them that are kept as evidence. */
   readonly taken?: readonly bigint[];
   readonly refused?: readonly bigint[];

@@ -43,6 +43,8 @@ export interface JournalOptions {
 
 /** Numbering gives up after this many runs in which the journal does not grow. */
 const FRUITLESS_RUNS = 100;
+/** New events are refused once numbering has failed for this long. */
+const FAILING_MS = 5000;
 
 /** Until `open` it appears empty, and nothing can be appended, because both need an engine. */
 export class BlockJournal implements ServerJournal {
@@ -54,8 +56,9 @@ export class BlockJournal implements ServerJournal {
   #keepFrom = 0;
   /** When this node last found a loss that the head does not record. */
   #ownLoss = 0;
-  /** While the head is damaged, new events might never be numbered, so they are refused. */
+  /** While the head is damaged or numbering keeps failing, new events might never be numbered, so they are refused. */
   #damage: JournalError | undefined;
+  #failingSince: number | undefined;
 
   constructor(options: JournalOptions) {
     this.#options = options;
@@ -138,7 +141,7 @@ export class BlockJournal implements ServerJournal {
       await this.#catchUp();
       // The pipeline waits for a write before it is ready again, and retries follow only a failure.
       if (this.#damage !== undefined) this.#open.appender.failure = this.#damage;
-      this.#damage = undefined;
+      [this.#damage, this.#failingSince] = [undefined, undefined];
     } catch (error) {
       const failure = this.#noteFailure(error);
       if (failure.code === 'corrupt') this.#damage = failure;
@@ -242,7 +245,9 @@ export class BlockJournal implements ServerJournal {
       if (fruitless > FRUITLESS_RUNS)
         throw new JournalError('unavailable', 'The journal has too many batches that are not authentic.');
       const run = { range: [waiting[0], newest] as const, now: clock.now(), own: appender.own };
-      const numbered = await numberBatches(parts, stored, { ...run, alarm: this.#alarm });
+      const numbered = await numberBatches(parts, stored, { ...run, alarm: this.#alarm }).catch(
+        this.#numberingFailed,
+      );
       if (numbered === undefined || numbered.events.length === 0) continue;
       this.#accept(numbered.stored);
       if (numbered.hasOwnBatch) this.#recent.add(stored.head.size, numbered.events);
@@ -251,6 +256,12 @@ export class BlockJournal implements ServerJournal {
     // If all batches of this node are removed, no successor reveals it to another node.
     if (!isIdle && (this.#head.writers[name]?.next ?? 0) <= acknowledged) this.#ownLoss = clock.now();
   }
+
+  readonly #numberingFailed = (error: unknown): never => {
+    this.#failingSince ??= performance.now();
+    if (performance.now() - this.#failingSince >= FAILING_MS) this.#damage = journalFailure(error);
+    throw error;
+  };
 
   #accept(stored: StoredHead): void {
     const [known, { id, size, last }] = [this.#head, stored.head];

@@ -5,7 +5,8 @@ import { extendLog, type LogParts, readHead, type StoredHead } from './head.ts';
 import type { LogReader } from './reader.ts';
 import type { HeaderRow } from './store.ts';
 
-const PAGE = 2000;
+/** A segment in files fits in one page, so it is rewritten once. */
+const PAGE = 10_000;
 const REPORT_EVERY = 100_000;
 const TRIES = 10;
 
@@ -21,7 +22,8 @@ export async function expireSegments(parts: LogParts, reader: LogReader, before:
     if (segment <= first) continue;
     if (segment > Math.min(needed, stored.head.segment)) break;
     // The list of segments has no MAC, so the age comes from a verified block.
-    if ((await reader.headerAt(segment - 1)).time >= before) break;
+    // If the last block is damaged, the next one is no older.
+    if ((await reader.headerAt(segment - 1).catch(() => reader.headerAt(segment))).time >= before) break;
     first = segment;
   }
   for (let tries = 0; tries < TRIES && stored.head.first < first; tries += 1)

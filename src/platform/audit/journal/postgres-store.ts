@@ -138,8 +138,8 @@ export class PostgresJournalStore extends Reads implements JournalStore {
     await this.database.query('SELECT lockholm.log_append($1, $2, $3, $4)', values);
   }
 
-  forCommit(batch: LogBatch): LogBatch {
-    return batch;
+  commit<T>(batch: LogBatch, send: (batch: LogBatch) => Promise<T>): Promise<T> {
+    return send(batch);
   }
 
   async extend({ oldMac, head, segment, blocks, taken, refused }: StoreExtension) {

@@ -105,12 +105,13 @@ export interface JournalStore extends BatchSource, BlockSource {
   createHead(head: HeadRow): Promise<void>;
   /** Resolves when the batch is durable. Rejects if the row `fence` exists. Calls of one process MUST NOT overlap. */
   append(batch: LogBatch, fence?: RowRef): Promise<void>;
-  /** Returns a batch in the form for `StoreChange.batch`. The change MUST be committed in the same turn. */
-  forCommit(batch: LogBatch): LogBatch;
+  /** Calls `send` at once, which MUST commit the batch that it is given as `StoreChange.batch`. */
+  commit<T>(batch: LogBatch, send: (batch: LogBatch) => Promise<T>): Promise<T>;
   /** Applies an extension atomically and durably. Returns false if the head had changed, or the answer was lost. */
   extend(extension: StoreExtension): Promise<boolean>;
   /** Returns at most `limit` blocks that begin after the index `after`, in order. */
   headersAfter(segment: number, after: number, limit: number): Promise<readonly HeaderRow[]>;
+  /** A store whose segments can be repaired rejects if this one is damaged, because a repair needs the former MACs. */
   replaceMacs(segment: number, blocks: readonly Pick<HeaderRow, 'first' | 'mac'>[]): Promise<void>;
   /** Removes an expired segment. If it is in use, it may be left for a later call. */
   dropSegment(segment: number): Promise<void>;

@@ -90,5 +90,5 @@ export async function importLog(parts: LogParts, log: ImportedLog): Promise<void
   }
   await flush();
   await log.imported?.(stored.head.size);
-  await flush({ isImporting: undefined });
+  await flush({ isImporting: undefined, imported: stored.head.size });
 }

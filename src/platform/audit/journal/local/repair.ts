@@ -32,7 +32,11 @@ const headerOf = ({ header }: BlockMeta): BlockHeader => JSON.parse(header);
 const fits = (meta: BlockMeta, data: Buffer): boolean => hash('sha256', data) === headerOf(meta).digest;
 
 const intactFrames = (bytes: Buffer) =>
-  new Map(findFrames<BlockMeta>(bytes).map((frame) => [frame.meta.first, frame]));
+  new Map(
+    findFrames<BlockMeta>(bytes)
+      .filter(({ meta, data }) => fits(meta, data))
+      .map((frame) => [frame.meta.first, frame]),
+  );
 
 export function isIntact({ first, end, bytes }: Omit<DamagedSegment, 'index'>): boolean {
   const frames = intactFrames(bytes);

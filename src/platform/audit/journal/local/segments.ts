@@ -188,12 +188,17 @@ export class SegmentFiles implements BlockSource {
   async replaceMacs(segment: number, blocks: readonly Pick<HeaderRow, 'first' | 'mac'>[]): Promise<void> {
     const macs = new Map(blocks.map(({ first, mac }) => [first, toBase64(mac)]));
     const bytes = await readFile(blocksPath(this.#folder, segment));
-    // All MACs have one size, so every frame keeps its place, and damaged bytes stay for a repair.
-    for (const { size, end, ...meta } of await this.places(segment)) {
-      const mac = macs.get(meta.first);
-      const frame = mac && encodeFrame({ ...meta, mac }, bytes.subarray(end - size, end));
-      if (frame && end <= bytes.length) frame.copy(bytes, end - frame.length);
+    const { size } = this.#head();
+    const last = (await this.segments()).find((first) => first > segment) ?? size;
+    let next = segment;
+    // All MACs have one size, so every frame keeps its place.
+    for (const { meta, data, end } of findFrames<BlockMeta>(bytes).toArray()) {
+      if (meta.first !== next || next >= last) continue;
+      next = endOf(meta);
+      const frame = encodeFrame({ ...meta, mac: macs.get(meta.first) ?? meta.mac }, data);
+      frame.copy(bytes, end - frame.length);
     }
+    if (next < last) throw this.damaged(`entry ${next} is missing`, segment);
     await this.#loading.run(async () => {
       await replaceSegment(this.#folder, segment, bytes);
       this.#cache.delete(segment);

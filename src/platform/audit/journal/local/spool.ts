@@ -9,7 +9,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { MIB } from '../../../../core/lru-cache.ts';
 import type { LogBatch } from '../../../database/contract.ts';
-import { syncFolder } from '../../../files/durable-file.ts';
+import { syncFile, syncFolder } from '../../../files/durable-file.ts';
 import { ignoreMissing } from '../../../files/missing-files.ts';
 import { JournalError } from '../../contract.ts';
 import type { WaitingBatch } from '../store.ts';
@@ -62,8 +62,8 @@ export class Spool {
       for (const batch of found) waiting.push(batch);
       const { end = 0, id: last = 0n } = found.at(-1) ?? {};
       const file = await PreallocatedFile.open(join(folder, name));
-      // This also syncs what a killed server wrote last, which must not become durable after later batches.
-      await file.truncate(end);
+      // The last write of a killed server must not become durable after later batches.
+      await syncFile(join(folder, name));
       return { file, end, last };
     };
     const [a, b] = [await open(NAMES[0]), await open(NAMES[1])];

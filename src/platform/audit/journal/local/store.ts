@@ -3,12 +3,13 @@
  *
  * A batch waits in one of two places. That of a commit is a row of SQLite, written in the commit's transaction. That of
  * any other call is in the spool. Both get their ids from one counter, so numbering can merge them in the order in which
- * they were sent. An extension writes its blocks, and then replaces the head file, which is its commit point. Batches
+ * they were sent. A writer of the database chooses ids too, so an id that leaves this store also names its place. An extension writes its blocks, and then replaces the head file, which is its commit point. Batches
  * are deleted afterwards. If a kill comes between, numbering finds them again, and drops them as repeats.
  *
  * The head is not in SQLite, because a database that is put back must not take the journal back with it.
  */
-import { appendFile, mkdir, readdir, readFile, rm } from 'node:fs/promises';
+
+import { appendFile, mkdir, readdir, readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { assertDefined } from '../../../../core/ids.ts';
 import { MIB } from '../../../../core/lru-cache.ts';
@@ -29,6 +30,7 @@ import {
   type StoreExtension,
   type WaitingBatch,
 } from '../store.ts';
+import { type BatchTable, CommittedBatches } from './commits.ts';
 import { encodeFrame, findFrames, toBase64 } from './frames.ts';
 import { endOf, SegmentFiles, segmentsIn } from './segments.ts';
 import { byId, Spool } from './spool.ts';
@@ -36,6 +38,9 @@ import { byId, Spool } from './spool.ts';
 const SEGMENT_BYTES = 256 * MIB;
 /** This bounds the index of a segment, which is in memory. */
 const SEGMENT_BLOCKS = 8192;
+/** A row whose id is this far ahead of the spool's is forged, and must not exhaust the counter. */
+const MAX_LEAD = 2n ** 32n;
+const EVIDENCE_BYTES = 64 * MIB;
 
 /** The content of the head file. `spooled` is the id of the last batch of the spool that the head includes. */
 export interface HeadFile extends HeadRow {
@@ -67,7 +72,19 @@ const rangeOf = (ids: readonly bigint[]): { readonly waiting?: BatchRange } =>
     ? {}
     : { waiting: [ids.reduce((a, b) => (a < b ? a : b)), ids.reduce((a, b) => (a > b ? a : b))] };
 
-type BatchTable = Pick<SqliteStore, 'batchIds' | 'batches' | 'dropBatches' | 'cut'>;
+/** The lowest bit of an id outside this store is 1 for a commit, and 0 for the spool. */
+const ofCommit = (id: bigint): bigint => 2n * id + 1n;
+const ofSpool = (id: bigint): bigint => 2n * id;
+const idsWith = (bit: bigint, ids: readonly bigint[]) =>
+  ids.filter((id) => (id & 1n) === bit).map((id) => id >> 1n);
+
+const merge = (committed: readonly WaitingBatch[], spooled: readonly WaitingBatch[]): WaitingBatch[] =>
+  [
+    ...committed.map((batch) => ({ ...batch, id: ofCommit(batch.id) })),
+    ...spooled.map((batch) => ({ ...batch, id: ofSpool(batch.id) })),
+  ].sort(byId);
+
+type Database = BatchTable & Pick<SqliteStore, 'cut'>;
 
 /**
  * Opens the store in `folder`. A segment is closed when its events have `segmentBytes` before compression. Rejects with
@@ -75,7 +92,7 @@ type BatchTable = Pick<SqliteStore, 'batchIds' | 'batches' | 'dropBatches' | 'cu
  */
 export async function openLocalStore(
   folder: string,
-  database: BatchTable,
+  database: Database,
   segmentBytes = SEGMENT_BYTES,
 ): Promise<JournalStore> {
   await mkdir(folder, { recursive: true, mode: 0o700 });
@@ -88,20 +105,20 @@ class LocalStore implements JournalStore {
   readonly compressesBatches = false;
   isSegmentFull = false;
   readonly #folder: string;
-  readonly #database: BatchTable;
+  readonly #database: Database;
   readonly #segmentBytes: number;
   readonly #files: SegmentFiles;
+  readonly #committed: CommittedBatches;
   readonly #writes = new TaskQueue();
   #opened: Spool | undefined;
   #head: HeadFile | undefined;
   #lastId = 0n;
-  /** The numbered batches that SQLite still has. Their deletion is not awaited, because an erasure can delay it. */
-  readonly #dropping = new Set<bigint>();
   /** Whether an extension may have left files that the head does not include. */
   #isDirty = true;
 
-  constructor(folder: string, database: BatchTable, segmentBytes: number) {
+  constructor(folder: string, database: Database, segmentBytes: number) {
     [this.#folder, this.#database, this.#segmentBytes] = [folder, database, segmentBytes];
+    this.#committed = new CommittedBatches(database);
     this.#files = new SegmentFiles(folder, () => this.#head?.head ?? { segment: 0, size: 0 }, true);
   }
 
@@ -113,9 +130,11 @@ class LocalStore implements JournalStore {
     // A killed server may have left a head that is not durable yet, and the spool is about to drop what it includes.
     await syncFolder(this.#folder);
     const spooled = this.#head?.spooled ?? 0n;
-    const committed = await this.#database.batchIds();
+    const committed = await this.#committed.ids();
     this.#opened = await Spool.open(this.#folder, spooled);
-    this.#lastId = rangeOf([spooled, ...committed, ...this.#spooledIds()]).waiting?.[1] ?? 0n;
+    this.#lastId = this.#spool.waiting.at(-1)?.id ?? spooled;
+    const limit = this.#lastId + MAX_LEAD;
+    for (const id of committed) if (id > this.#lastId && id < limit) this.#lastId = id;
   }
 
   readonly segments: BlockSource['segments'] = () => this.#files.segments();
@@ -126,21 +145,25 @@ class LocalStore implements JournalStore {
   readonly damaged: BlockSource['damaged'] = (...args) => this.#files.damaged(...args);
 
   async readHead() {
-    const committed = await this.#committedIds();
-    return this.#head && { ...this.#head, ...rangeOf([...committed, ...this.#spooledIds()]) };
+    const committed = (await this.#committed.ids()).map(ofCommit);
+    return (
+      this.#head && {
+        ...this.#head,
+        ...rangeOf([...committed, ...this.#spool.waiting.map(({ id }) => ofSpool(id))]),
+      }
+    );
   }
 
+  /** Both places are listed in one turn. Otherwise a batch could overtake one that was acknowledged before it was sent. */
   async readBatches([, newest]: BatchRange) {
-    const wanted = (await this.#committedIds()).filter((id) => id <= newest);
-    const { batches, next } = await this.#database.batches(wanted, BATCH_PAGE_BYTES);
-    const last = next === undefined ? newest : next - 1n;
+    const [ids, spooled] = [await this.#committed.ids(), [...this.#spool.waiting]];
+    const { batches, next } = await this.#committed.read(ids.filter((id) => ofCommit(id) <= newest));
+    const last = next === undefined ? newest : ofCommit(next) - 1n;
     let bytes = 0;
-    return [...batches, ...this.#spool.waiting.filter(({ id }) => id <= last)]
-      .sort(byId)
-      .filter(({ data }) => {
-        bytes += data.length;
-        return bytes - data.length < Math.min(BATCH_PAGE_BYTES, this.#segmentBytes);
-      });
+    return merge(batches, spooled).filter(({ id, data }) => {
+      bytes += data.length;
+      return id <= last && bytes - data.length < Math.min(BATCH_PAGE_BYTES, this.#segmentBytes);
+    });
   }
 
   createHead(head: HeadRow): Promise<void> {
@@ -154,8 +177,8 @@ class LocalStore implements JournalStore {
     return this.#spool.append(++this.#lastId, batch);
   }
 
-  forCommit(batch: LogBatch): WaitingBatch {
-    return { ...batch, id: ++this.#lastId };
+  commit<T>(batch: LogBatch, send: (batch: LogBatch) => Promise<T>): Promise<T> {
+    return this.#committed.commit({ ...batch, id: ++this.#lastId }, send);
   }
 
   extend({ oldMac, head, segment, blocks, taken, refused }: StoreExtension): Promise<boolean> {
@@ -166,13 +189,12 @@ class LocalStore implements JournalStore {
       this.#isDirty = true;
       await this.#keepEvidence(refused);
       const publish = blocks.length > 0 ? await this.#files.append(segment, blocks) : undefined;
-      const inSpool = new Set(this.#spooledIds());
-      const spooled = taken.findLast((id) => inSpool.has(id)) ?? before.spooled;
+      const spooled = idsWith(0n, taken).at(-1) ?? before.spooled;
       this.#head = await this.#writeHead(headFile(head, spooled));
       this.#isDirty = false;
       publish?.();
       this.#spool.release(spooled);
-      this.#drop(taken.filter((id) => !inSpool.has(id)));
+      this.#committed.drop(idsWith(1n, taken));
       // Loading a segment that has just been closed writes its index.
       if (segment !== before.head.segment) await this.#files.places(before.head.segment);
       await this.#measure(segment);
@@ -197,7 +219,7 @@ class LocalStore implements JournalStore {
   async cut(): Promise<JournalCut> {
     const [head, spooled] = [this.#head, [...this.#spool.waiting]];
     const rows = await this.#database.cut();
-    const batches = [...rows.batches, ...spooled].sort(byId);
+    const batches = merge(rows.batches, spooled);
     const { segments, blocksFrom, blocksAt, headerAt, findBlocks, damaged } = this;
     return {
       rows,
@@ -215,25 +237,6 @@ class LocalStore implements JournalStore {
 
   get #spool(): Spool {
     return assertDefined(this.#opened, 'spool');
-  }
-
-  #spooledIds(): readonly bigint[] {
-    return this.#spool.waiting.map(({ id }) => id);
-  }
-
-  async #committedIds(): Promise<readonly bigint[]> {
-    return (await this.#database.batchIds()).filter((id) => !this.#dropping.has(id));
-  }
-
-  /** Batches that are not deleted now are sent with those of the next extension. */
-  #drop(ids: readonly bigint[]): void {
-    for (const id of ids) this.#dropping.add(id);
-    const all = [...this.#dropping];
-    if (all.length === 0) return;
-    const forget = () => {
-      for (const id of all) this.#dropping.delete(id);
-    };
-    this.#database.dropBatches(all).then(forget, () => undefined);
   }
 
   /** Throws unless the segments from the head's first to its last exist, and the last has all its blocks. */
@@ -276,10 +279,12 @@ class LocalStore implements JournalStore {
 
   async #keepEvidence(refused: readonly bigint[]): Promise<void> {
     if (refused.length === 0) return;
-    const { batches } = await this.#database.batches(refused, BATCH_PAGE_BYTES);
-    const frames = [...batches, ...this.#spool.waiting.filter(({ id }) => refused.includes(id))].map(
-      ({ id, data, mac }) => encodeFrame({ id: String(id), mac: toBase64(mac) }, data),
-    );
-    await appendFile(join(this.#folder, 'refused'), Buffer.concat(frames), { mode: 0o600, flush: true });
+    const path = join(this.#folder, 'refused');
+    if (((await stat(path).catch(ignoreMissing))?.size ?? 0) >= EVIDENCE_BYTES) return;
+    const { batches } = await this.#committed.read(idsWith(1n, refused));
+    const frames = merge(batches, this.#spool.waiting)
+      .filter(({ id }) => refused.includes(id))
+      .map(({ id, data, mac }) => encodeFrame({ id: String(id >> 1n), mac: toBase64(mac) }, data));
+    await appendFile(path, Buffer.concat(frames), { mode: 0o600, flush: true });
   }
 }
