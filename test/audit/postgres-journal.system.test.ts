@@ -207,6 +207,25 @@ describe('a writer of the database', () => {
     await assert.rejects(open(), corrupt);
   });
 
+  it('cannot move a node to a longer branch, nor serve it a block of another branch', async (t) => {
+    const { database, open } = await emptyDatabase(t, url);
+    const run = (sql: string) => database.query(`SET search_path = lockholm; ${sql}; RESET search_path`);
+    const [victim, watcher] = [await open(), await open()];
+    await number(victim);
+    await watcher.catchUp();
+    await run('CREATE TABLE old AS SELECT * FROM log_head');
+    await number(victim);
+    await run(`CREATE TABLE lost AS SELECT * FROM log_block WHERE first = 1;
+      DELETE FROM log_block WHERE first = 1; DELETE FROM log_account WHERE first = 1;
+      UPDATE log_head SET (content, mac) = (SELECT content, mac FROM old)`);
+    for (let i = 0; i < 2; i += 1) await number(watcher);
+    await assert.rejects(victim.catchUp(), /no longer has the 2 entries/);
+    await run(
+      'UPDATE log_block SET (header, mac, data) = (SELECT header, mac, data FROM lost) WHERE first = 1',
+    );
+    await assert.rejects(watcher.read(1).next(), /entry 1 belongs to another history/);
+  });
+
   it("cannot show one account's events to another through the index", async (t) => {
     const { database, open } = await emptyDatabase(t, url);
     const journal = await open();

@@ -6,6 +6,7 @@
  * are forged or repeated, and appends their events as compressed blocks. The leader does that every second, and any
  * node does when it needs to read the latest events.
  */
+
 import { type Clock, DAY_MS } from '../../../core/clock.ts';
 import { assertDefined } from '../../../core/ids.ts';
 import { coalesceRuns } from '../../database/coalesce-runs.ts';
@@ -26,6 +27,7 @@ import { type EventAccount, JOURNAL_TAMPERED, lockholmEvent } from '../lockholm-
 import { Appender, type AppendFence, journalFailure } from './appender.ts';
 import type { Head } from './format.ts';
 import { createHead, type LogParts, readHead, type StoredHead } from './head.ts';
+import { Links } from './links.ts';
 import { expireSegments, replaceLogMacs } from './maintenance.ts';
 import { numberBatches, type Tampering } from './numbering.ts';
 import { LogReader } from './reader.ts';
@@ -50,6 +52,7 @@ const FAILING_MS = 5000;
 export class BlockJournal implements ServerJournal {
   readonly #options: JournalOptions;
   #opened: { readonly parts: LogParts; readonly reader: LogReader; readonly appender: Appender } | undefined;
+  readonly #links = new Links();
   readonly #recent = new RecentEntries();
   #stored: StoredHead | undefined;
   #isClosed = false;
@@ -77,7 +80,7 @@ export class BlockJournal implements ServerJournal {
     const head = () => this.#head;
     this.#opened = {
       parts,
-      reader: new LogReader(parts, head),
+      reader: new LogReader({ ...parts, isKnown: this.#links.isKnown }, head),
       appender: new Appender(parts, head, this.#options.fence),
     };
   }
@@ -239,7 +242,7 @@ export class BlockJournal implements ServerJournal {
     for (let fruitless = 0; ; ) {
       const { waiting, ...stored } = await readHead(parts, this.#stored);
       fruitless = stored.head.size > this.size ? 0 : fruitless + 1;
-      this.#accept(stored);
+      await this.#accept(stored);
       newest ??= waiting?.[1];
       if (waiting === undefined || newest === undefined || waiting[0] > newest) break;
       if (fruitless > FRUITLESS_RUNS)
@@ -249,7 +252,7 @@ export class BlockJournal implements ServerJournal {
         this.#numberingFailed,
       );
       if (numbered === undefined || numbered.events.length === 0) continue;
-      this.#accept(numbered.stored);
+      await this.#accept(numbered.stored);
       if (numbered.hasOwnBatch) this.#recent.add(stored.head.size, numbered.events);
       fruitless = 0;
     }
@@ -263,10 +266,8 @@ export class BlockJournal implements ServerJournal {
     throw error;
   };
 
-  #accept(stored: StoredHead): void {
-    const [known, { id, size, last }] = [this.#head, stored.head];
-    if (id !== known.id || size < known.size || (size === known.size && last !== known.last))
-      throw this.#options.store.damaged(`it no longer has the ${known.size} entries that this node has seen`);
+  async #accept(stored: StoredHead): Promise<void> {
+    await this.#links.follow(this.#options.store, this.#head, stored.head);
     this.#stored = stored;
   }
 

@@ -14,6 +14,8 @@ const SKEW_MS = 300_000;
 interface ReaderParts {
   readonly store: BlockSource;
   readonly authenticator: Pick<RowAuthenticator, 'verify'>;
+  /** Returns false for a block that is known to belong to another history. */
+  readonly isKnown?: (row: HeaderRow) => boolean;
 }
 
 export class LogReader {
@@ -48,7 +50,9 @@ export class LogReader {
         const end = row.first + header.count;
         if (row.first > next || end <= next) throw damaged(`entry ${next} is missing`);
         const link = row.isLost ? undefined : hash('sha256', row.header);
-        if (link && ((previous ?? header.previous) !== header.previous || (end === size && link !== last)))
+        const isChained =
+          (previous ?? header.previous) === header.previous && (end !== size || link === last);
+        if (link && !(isChained && this.#parts.isKnown?.(row) !== false))
           throw damaged(`entry ${next} belongs to another history`);
         if (!(link && filter && header.callsOnly))
           yield* this.#entriesOf(segment, row).slice(next - row.first);
