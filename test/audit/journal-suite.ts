@@ -161,7 +161,7 @@ export function journalSuite(name: string, prepare: (t: TestContext) => Promise<
       await insert({ data, mac });
       assert.deepEqual([(await entriesOf(journal)).length, journal.tamperedAt], [1, 0]);
       await insert({ data: Buffer.concat([data, data]), mac });
-      await insert({ data, mac: Buffer.alloc(33) });
+      await insert({ data: Buffer.from(data), mac: Buffer.alloc(33) });
       append.mock.mockImplementationOnce(async () => undefined);
       for (const each of events(2)) await journal.append(each);
       const alarm = (await entriesOf(journal)).map(entryFacts).at(-1);

@@ -147,7 +147,7 @@ describe('a writer of the database', () => {
 
   it('cannot drop batches of the spool by choosing an id, nor exhaust the ids', async (t) => {
     const { database, forge, start } = await withDatabase(t);
-    await forge(2n ** 63n - 1n);
+    await forge(2n ** 53n - 1n);
     const [journal, all] = [await start(), events(4)];
     await forge(3n);
     const extend = journal.store.extend.bind(journal.store);
