@@ -449,6 +449,14 @@ groups:
           summary: Scheduled deletions are paused, because the clock jumped.
           description: Compare the clock with another one. If it is wrong, correct it. If it is right, run `lockholm clock
             acknowledge --yes`.
+      - alert: LockholmTilesLost
+        expr: lockholm_problem{kind="TilesLost"} == 1
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: Hashes of expired entries are damaged or missing, so older checkpoints may no longer verify.
+          description: The log names them. Copy them from a restored backup, or begin a new log with `lockholm audit new-log`.
       - alert: LockholmWitnessFailing
         expr: lockholm_problem{kind="WitnessFailing"} == 1
         for: 15m

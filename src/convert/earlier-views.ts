@@ -12,7 +12,7 @@ import { type AccessKeyUse, accessKeyUses } from '../platform/audit/views/access
 import { lastCounters, openSessions } from '../platform/audit/views/counters.ts';
 import { type DeclarationsEntry, declarationTimes } from '../platform/audit/views/declarations.ts';
 import { type Delivery, deliveries, pairOf } from '../platform/audit/views/deliveries.ts';
-import { outputCounts } from '../platform/audit/views/key-outputs.ts';
+import { countName, outputCounts } from '../platform/audit/views/key-outputs.ts';
 import { type KeyUsage, keyUsage, trackingStart } from '../platform/audit/views/last-usage.ts';
 import { VIEWS } from '../platform/audit/views/views.ts';
 import type { Row, Store } from '../platform/database/contract.ts';
@@ -64,19 +64,22 @@ export async function convertViews(parts: SnapshotConversion): Promise<void> {
   const positions = await Array.fromAsync(readRows(parts, 'position/'));
   const found = positions.find(({ id }) => id === `position/${journal.name}`) ?? positions[0];
   const stored = found?.value as Position | undefined;
-  const position =
-    found && stored && (await isComplete(parts, stored, nodeOf(found.id))) ? stored : undefined;
-  if (position === undefined)
-    log.warn('derived rows of the earlier release are forged or missing, so the whole journal is read');
-  let fold = new Fold([], 0);
-  let rows = 0;
-  for await (const { id, value } of readRows(parts, '', base.converted)) {
-    if (value !== undefined) addRow(fold, id, value, position);
+  const checked = found && stored && (await hashIfComplete(parts, stored, nodeOf(found.id)));
+  let position = checked === undefined ? undefined : stored;
+  let [fold, rows] = [new Fold([], 0), 0];
+  let [after, read] = base.converted ?? ['', position === undefined ? 'without counts' : ''];
+  for await (const row of readRows(parts, '', after)) {
+    [after, read] = [row.id, hashWith(read, row)];
+    if (row.value !== undefined) addRow(fold, row.id, row.value, position);
     if (++rows % SAVED_AT_ONCE !== 0) continue;
-    base = await snapshots.save(base, { index: 0, converted: id }, fold.toEdit());
+    base = await snapshots.save(base, { index: 0, converted: [after, read] }, fold.toEdit());
     fold = new Fold([], 0);
     log.info('the rows that were derived from the journal are being converted', { rows });
   }
+  // A database writer could have shown the check other rows than this start, or an earlier one, has converted.
+  if (read !== checked) position = undefined;
+  if (position === undefined)
+    log.warn('derived rows of the earlier release are forged or missing, so the whole journal is read');
   const { index = 0, leaf, since, open = [] } = position ?? {};
   if (since !== undefined) fold.put(trackingStart, '', '', since);
   const sessions = openSessions(journal.name);
@@ -90,6 +93,7 @@ export async function convertViews(parts: SnapshotConversion): Promise<void> {
 
 const nodeOf = (id: string): string => id.slice(id.lastIndexOf('/') + 1);
 const nameOf = (id: string): string => hash('sha256', id, 'hex').slice(0, 24);
+const hashWith = (before: string, row: ViewRow): string => hash('sha256', before + JSON.stringify(row));
 
 /** The MAC of these rows covers the hash of their content. */
 function readRows({ store, authenticator }: SnapshotConversion, prefix: string, after?: string) {
@@ -110,21 +114,23 @@ function readRows({ store, authenticator }: SnapshotConversion, prefix: string, 
 /** A huge MAC would fail the whole message to the engine. */
 const withShortMac = (row: Row): Row => ({ ...row, mac: row.mac.subarray(0, 64) });
 
-/** Whether all rows are authentic, and each that the position's lists name exists and is not older. */
-async function isComplete(parts: SnapshotConversion, position: Position, node: string): Promise<boolean> {
+/** Returns a hash of all rows if they are authentic, and each that the position's lists name exists and is not older. */
+async function hashIfComplete(parts: SnapshotConversion, position: Position, node: string) {
   const { inventory = {}, needsRebuild } = position;
-  const wanted = new Map(
-    Object.entries(inventory).map(([list, serial]) => [nameOf(`inventory/${list}/${node}`), serial]),
-  );
-  for await (const { id, value } of readRows(parts, 'inventory/'))
-    if (nodeOf(id) === node)
-      for (const serials of Object.values(value?.topics ?? {}))
-        for (const [name, serial] of Object.entries(serials as JsonObject)) wanted.set(name, Number(serial));
-  for await (const { id, value } of readRows(parts, '')) {
-    if (value === undefined) return false;
-    if (Number(value.serial ?? 0) >= (wanted.get(nameOf(id)) ?? 0)) wanted.delete(nameOf(id));
+  const wanted = new Map<string, number>();
+  for (const [name, serial] of Object.entries(inventory)) {
+    const [list] = await Array.fromAsync(readRows(parts, `inventory/${name}/${node}`));
+    if (list?.value === undefined || Number(list.value.serial) < serial) return undefined;
+    for (const serials of Object.values(list.value.topics ?? {}))
+      for (const [row, listed] of Object.entries(serials as JsonObject)) wanted.set(row, Number(listed));
   }
-  return wanted.size === 0 && needsRebuild !== true;
+  let read = '';
+  for await (const row of readRows(parts, '')) {
+    if (row.value === undefined) return undefined;
+    if (Number(row.value.serial ?? 0) >= (wanted.get(nameOf(row.id)) ?? 0)) wanted.delete(nameOf(row.id));
+    read = hashWith(read, row);
+  }
+  return wanted.size === 0 && needsRebuild !== true ? read : undefined;
 }
 
 function addRow(fold: Fold, id: string, row: JsonObject, position: Position | undefined): void {
@@ -147,7 +153,7 @@ function addRow(fold: Fold, id: string, row: JsonObject, position: Position | un
     fold.put(outputCounts, keyArn, 'ciphertexts', Number(value.ciphertexts));
     for (const clear of ['dataKeys', 'plaintexts'])
       for (const [principal, count] of Object.entries(value[clear] ?? {}))
-        fold.put(outputCounts, keyArn, `${clear} ${principal}`, Number(count));
+        fold.put(outputCounts, keyArn, countName(clear, principal), Number(count));
   }
 }
 

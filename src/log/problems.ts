@@ -75,6 +75,14 @@ export const logProblems: Problems<WatchedLog, LogState> = {
         'Restore a backup, or accept the journal as it is with `lockholm audit new-log`.',
       detect: (_, state) => state?.tree.problem,
     },
+    TilesLost: {
+      level: 'warning',
+      minutes: 0,
+      summary: 'Hashes of expired entries are damaged or missing, so older checkpoints may no longer verify.',
+      advice:
+        'The log names them. Copy them from a restored backup, or begin a new log with `lockholm audit new-log`.',
+      detect: ({ tree }) => (tree.tiles.lost.size > 0 ? `${tree.tiles.lost.size} bundles` : undefined),
+    },
     WitnessDisagrees: {
       level: 'critical',
       minutes: 0,

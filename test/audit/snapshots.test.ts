@@ -3,6 +3,7 @@ import { randomInt } from 'node:crypto';
 import { test } from 'node:test';
 import type { Json } from '../../src/core/json.ts';
 import { emptied, type Snapshot, Snapshots } from '../../src/platform/audit/follower/snapshots.ts';
+import { SavedStates } from '../../src/platform/audit/fresh-rows/snapshot.ts';
 import type { Store } from '../../src/platform/database/contract.ts';
 import { withCommit } from '../../src/platform/database/with-commit.ts';
 import { readVectors } from '../support/vectors.ts';
@@ -120,4 +121,15 @@ test('the list of unused pages cannot delete a root', async (t) => {
   });
   await snapshots.sweep();
   assert.equal((await snapshots.load()).index, 1);
+});
+
+test('a checked save of the states replaces a damaged page that no change touches', async (t) => {
+  const { store, authenticator, stored, remove } = await setUp(t);
+  const saved = new SavedStates(store, authenticator);
+  const { states } = await saved.load();
+  for (const [key] of numbered(100, '')) states.set(key, 'state'.padEnd(2000));
+  await saved.save(() => ({ index: 1, states }));
+  await remove((await stored('states/page/')).filter(({ content }) => content.length > 2000).slice(0, 1));
+  await saved.save(() => ({ index: 2, states }), true);
+  assert.equal((await new SavedStates(store, authenticator).load()).index, 2);
 });

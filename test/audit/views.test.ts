@@ -1,7 +1,7 @@
 /** The follower and its reducers, over a journal in memory. postgres-views.system.test.ts has nodes and a leader. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import type { EventFacts } from '../../src/platform/audit/contract.ts';
+import { type EventFacts, JournalError } from '../../src/platform/audit/contract.ts';
 import { ENTRY_LOST } from '../../src/platform/audit/entry.ts';
 import { sessionClosed, sessionOpened } from '../../src/platform/audit/views/counter-events.ts';
 import { ISSUED, UNKNOWN_HOLDER } from '../../src/platform/audit/views/deliveries.ts';
@@ -152,8 +152,8 @@ test('a save repairs a page that no question has found damaged, and leaves a gap
 });
 
 for (const first of [0, 150])
-  test(`a root that is forged, removed or of another journal is not used (first entry ${first})`, async (t) => {
-    const { start, append, journal, stored, remove, overwrite, entries, damage } = await withPages(t);
+  test(`a root that is forged or removed is reported, and the views are rebuilt (first entry ${first})`, async (t) => {
+    const { start, journal, stored, remove, overwrite, damage } = await withPages(t);
     journal.first = first;
     const assertRebuilt = async () => {
       const { views, follower } = start();
@@ -167,11 +167,51 @@ for (const first of [0, 150])
     await assertRebuilt();
     await remove(await stored('views/root'));
     await assertRebuilt();
-    entries.pop();
-    append(decrypt(777));
-    await assertRebuilt();
-    assert.deepEqual([await reads(start().views, 777), damage.length], [1, 2]);
+    assert.equal(damage.length, 2);
   });
+
+test('a running node saves its snapshot over a removed root', async (t) => {
+  const { start, journal, stored, remove, damage } = await withPages(t);
+  journal.first = 150;
+  const { follower } = start();
+  await follower.advance();
+  await remove(await stored('views/root'));
+  await follower.follow();
+  const { views } = start();
+  assert.deepEqual([await reads(views, 0), await holders(views, ISSUED), damage.length], [1, [], 1]);
+});
+
+test('a root of another journal keeps its values, and skips no entry', async (t) => {
+  const { start, append, journal, entries } = await withPages(t);
+  journal.first = 150;
+  entries.pop();
+  append(decrypt(777));
+  await start().follower.save();
+  const { views } = start();
+  assert.deepEqual([await reads(views, 0), await reads(views, 777)], [1, 1]);
+});
+
+test('a check finds a page that nothing reads, and a damaged block does not stop its repair', async (t) => {
+  const { start, journal, remove, page } = await withPages(t);
+  await remove([page]);
+  const { read } = journal;
+  t.mock.method(journal, 'read', async function* (index: number) {
+    for await (const entry of read(index))
+      yield entry.index === 150 ? assert.fail(new JournalError('corrupt', 'damaged')) : entry;
+  });
+  const { follower } = start();
+  follower.checkPages();
+  await follower.save();
+  const { views } = start();
+  assert.deepEqual([await reads(views, 100), await holders(views, ISSUED)], [1, [UNKNOWN_HOLDER]]);
+});
+
+test("the sessions of a role share their counts, so that they do not grow with the server's age", async (t) => {
+  const { start, append } = await setUp(t);
+  const role = `arn:aws:sts::${ACCOUNT}:assumed-role/jobs`;
+  for (const job of [1, 2]) append({ ...decrypt(), caller: { ...caller, arn: `${role}/${job}` } });
+  assert.deepEqual([...(await start().views.keyOutputs(keyArn(1))).plaintexts], [[`${role}/*`, 2]]);
+});
 
 test('a journal that has lost its end keeps the values, and the loss is recorded as a gap', async (t) => {
   const { start, append, entries } = await withPages(t);
@@ -190,7 +230,9 @@ test('a journal that has lost its end keeps the values, and the loss is recorded
 
 test('an entry that a repair has replaced is a gap until the next one', async (t) => {
   const { start, append } = await setUp(t);
-  for (const changes of [own(ENTRY_LOST), decrypt()]) append(changes);
+  append(own(ENTRY_LOST));
+  await start().follower.save();
+  append(decrypt());
   const [gap] = await start().views.deliveries(ISSUED);
   assert.deepEqual([gap?.holder, gap?.last], [UNKNOWN_HOLDER, START + 1]);
 });

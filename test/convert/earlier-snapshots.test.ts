@@ -111,3 +111,20 @@ for (const attack of ['removed', 'forged', 'older'])
     );
     assert.equal((await views.keyOutputs(keyArn())).plaintexts.get(caller.arn), 2);
   });
+
+test('a delivery that is hidden from the conversion, but not from its check, becomes a gap', async (t) => {
+  const { store, convert, start } = await withEarlierRows(t);
+  const scan = store.scan.bind(store);
+  let readings = 0;
+  t.mock.method(store, 'scan', async (...given: Parameters<Store['scan']>) => {
+    const rows = await scan(...given);
+    const hides = rows.some(({ id }) => id === RECEIPT) && ++readings === 2;
+    return rows.filter(({ id }) => !hides || id !== RECEIPT);
+  });
+  await convert();
+  const { deliveries } = start().views;
+  assert.deepEqual(
+    (await deliveries(ISSUED)).map(({ holder }) => holder),
+    [UNKNOWN_HOLDER],
+  );
+});

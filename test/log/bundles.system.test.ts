@@ -38,11 +38,12 @@ const record = {
 
 async function openTiles(database: Store, store: BundleStore) {
   const rows = await openRows(database, authenticator, { cacheRows: 1 });
-  const journal = { first: 0 };
+  const journal = { first: 0, leaves: all };
   const logged: string[] = [];
   const note = (message: string) => void logged.push(message);
   async function* read(first: number, to: number) {
-    if (first >= journal.first) yield { first, hashes: all.subarray(first * 32, to * 32) } as never;
+    if (first >= journal.first)
+      yield { first, hashes: journal.leaves.subarray(first * 32, to * 32) } as never;
   }
   const tiles = new Tiles({ rows, store, leaves: { read }, log: { info: note, warn: note, error: note } });
   return {
@@ -118,13 +119,23 @@ for (const [name, open] of Object.entries(stores))
     await assert.rejects(assertIntact(), /does not match the tile above it/);
   });
 
-test('a damaged row of a tile keeps only its own bundle in the rows', async (t) => {
-  const { rows, tiles, logged, fill, shrink, bundles } = await openTiles(...(await stores.SQLite(t)));
+test('a missing row of a tile or of a bundle is rebuilt, unless the journal differs from the tree', async (t) => {
+  const site = await openTiles(...(await stores.SQLite(t)));
+  const { rows, tiles, journal, fill, shrink, bundles } = site;
   await fill();
   await rows.commit(tileTable.delete((await rows.get(tileTable, tileId('m', 0, 7))) ?? assert.fail()));
   await shrink();
-  assert.deepEqual([(await bundles()).length, logged], [1, ['a tile of the log is damaged']]);
-  await assert.rejects((await tiles.open(record)).leaf(7 * 256), /tile 0\/7 is missing/);
+  assert.deepEqual((await bundles())[0], vector);
+  const [row = assert.fail()] = await rows.scan(bundleTable, '', { limit: 1 });
+  await rows.commit(bundleTable.delete(row));
+  const check = async () => tiles.check((await readRecord(rows))?.value ?? assert.fail(), 0);
+  journal.leaves = Buffer.alloc(all.length);
+  await check();
+  assert.deepEqual([[...tiles.lost], (await bundles()).length], [[0], 1]);
+  journal.leaves = all;
+  await check();
+  assert.deepEqual([tiles.lost.size, (await bundles())[0]], [0, vector]);
+  await site.assertIntact();
 });
 
 test('a backup has the bundles whose entries have expired, and restores them into both stores', async (t) => {

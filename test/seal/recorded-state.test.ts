@@ -50,3 +50,11 @@ test('a state whose entry lost its body is not skipped', async (t) => {
   entries[0] = { ...(entries[0] ?? assert.fail()), body: Buffer.alloc(0) };
   await assert.rejects(epoch(), /its body was erased/);
 });
+
+test('a journal that was lost records no state, whatever its snapshot says', async (t) => {
+  const { parts, journal, entries, epoch } = await withStates(t, 1, 2);
+  journal.lastSegment = 1;
+  await new RecordedStates(parts).keepUp(() => assert.fail());
+  entries.length = 0;
+  assert.equal(await epoch(), 0);
+});

@@ -38,13 +38,15 @@ export interface TileSource {
  * compare them with a root, as `TileTree` does. Rejects with TlogError if the tile's bundle is damaged for good.
  */
 export async function readTile(source: TileSource, prefix: string, level: number, index: number) {
-  // One commit replaces tiles by their bundle, so reading in this order finds one of the two.
-  const row = await source.get(tileTable, tileId(prefix, level, index));
-  if (row !== undefined) return Buffer.from(String(row.value.hashes), 'base64');
-  if (level > 1) return undefined;
   const [number, slot] =
     level === 0 ? [Math.floor(index / TILE_WIDTH), index % TILE_WIDTH] : [index, TILE_WIDTH];
-  const bundle = (await source.get(bundleTable, bundleId(prefix, number)))?.value;
+  const findBundle = async () =>
+    level > 1 ? undefined : (await source.get(bundleTable, bundleId(prefix, number)))?.value;
+  // A bundle comes first, because a forged row of a tile stays beside it. It may also replace the row meanwhile.
+  let bundle = await findBundle();
+  const row = bundle === undefined ? await source.get(tileTable, tileId(prefix, level, index)) : undefined;
+  if (row !== undefined) return Buffer.from(String(row.value.hashes), 'base64');
+  bundle ??= await findBundle();
   if (bundle === undefined) return undefined;
   const at = slot * SLOT_BYTES;
   const bytes = await source.store.read(bundle.sha256, at, SLOT_BYTES);

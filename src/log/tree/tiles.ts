@@ -6,7 +6,9 @@
  * A bundle is durable before the commit that names it and deletes its tiles, so a kill only causes it to be written again.
  */
 import { hash } from 'node:crypto';
+import { assertDefined } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
+import { HASH_SIZE, rootOf } from '../../core/tlog/merkle.ts';
 import { blankTile, TILE_BYTES, TILE_WIDTH, TileTree, TreeEdge } from '../../core/tlog/tiles.ts';
 import { JournalError } from '../../platform/audit/contract.ts';
 import {
@@ -44,6 +46,8 @@ const ROWS_AT_ONCE = 32;
 const REPORT_EVERY = 100;
 
 export class Tiles {
+  /** The numbers of the bundles that this node has found damaged or missing, and could not rebuild. */
+  readonly lost = new Set<number>();
   readonly #parts: TilesParts;
   readonly #source: TileSource;
   readonly #rebuilding = new Map<string, Promise<Buffer | undefined>>();
@@ -77,9 +81,14 @@ export class Tiles {
   async check(record: TreeRecord, turn: number): Promise<void> {
     const first = firstBundle(record);
     const count = (record.bundled ?? first) - first;
+    for (const lost of this.lost) if (lost < first || lost >= first + count) this.lost.delete(lost);
     if (count === 0) return;
-    const stored = await this.#source.get(bundleTable, bundleId(record.prefix, first + (turn % count)));
-    if (stored !== undefined) await this.readBundle(stored.value);
+    const number = first + (turn % count);
+    const stored = await this.#source.get(bundleTable, bundleId(record.prefix, number));
+    if (stored === undefined) {
+      const change = await this.#bundleFromJournal(record, number);
+      if (change.put !== undefined) await this.#parts.rows.commit(change);
+    } else if ((await this.readBundle(stored.value)) !== undefined) this.lost.delete(number);
   }
 
   /**
@@ -96,17 +105,16 @@ export class Tiles {
     if (left % REPORT_EVERY === 0) log.info('the tiles of the log are moving out of the rows', { left });
     const moved = await this.#writeBundle(record, number).catch((error: unknown) => {
       if (!(error instanceof RowError)) throw error;
-      // One bad row must not keep all later tiles in the database.
-      log.error('a tile of the log is damaged', { error, advice: 'run lockholm audit verify' });
-      return {};
+      log.warn('a row of a tile is damaged', { error });
+      return this.#bundleFromJournal(record, number);
     });
     await rows.commit(joinChanges(treeTable.update(head, { ...record, bundled: number + 1 }), moved));
     return true;
   }
 
   /** Returns the change that replaces the tiles by the bundle. Rejects with RowError if one is forged, short or missing. */
-  async #writeBundle({ prefix, first }: TreeRecord, number: number): Promise<RowsChange> {
-    const { rows, store } = this.#parts;
+  async #writeBundle(record: TreeRecord, number: number): Promise<RowsChange> {
+    const [{ rows }, { prefix, first }] = [this.#parts, record];
     const places = tilesOfBundle(number);
     const ids = places.map(([level, index]) => tileId(prefix, level, index));
     const found = new Map<string, Stored<{ readonly hashes: string }>>();
@@ -122,13 +130,25 @@ export class Tiles {
       if (hashes.length !== TILE_BYTES) throw new RowError(`row ${tileTable.name} ${id} is short or missing`);
       return hashes;
     });
+    const deletions = [...found.values()].map((row) => tileTable.delete(row));
+    return joinChanges(await this.#store(record, number, tiles), deletions);
+  }
+
+  /** Returns the change that adds the bundle, or no change if the journal lacks its entries. The level above checks them. */
+  async #bundleFromJournal(record: TreeRecord, number: number): Promise<RowsChange> {
+    const tiles = await this.#tilesFromJournal(firstLeaf(record, number));
+    const above = await (await this.open(record)).tile(2, Math.floor(number / TILE_WIDTH));
+    const root = above.subarray((number % TILE_WIDTH) * HASH_SIZE).subarray(0, HASH_SIZE);
+    const isRight = tiles !== undefined && rootOf(assertDefined(tiles.at(-1), 'tile')).equals(root);
+    this.#noteRebuild(number, isRight, `row ${bundleTable.name} ${bundleId(record.prefix, number)}`);
+    return isRight ? this.#store(record, number, tiles) : {};
+  }
+
+  async #store(record: TreeRecord, number: number, tiles: readonly Buffer[]): Promise<RowsChange> {
     const bytes = encodeBundle(tiles);
-    const bundle = { first: Math.max(first, number * BUNDLE_LEAVES), sha256: hash('sha256', bytes) };
-    await store.write(bundle.sha256, bytes);
-    return joinChanges(
-      bundleTable.insert(bundleId(prefix, number), bundle),
-      [...found.values()].map((row) => tileTable.delete(row)),
-    );
+    const bundle = { first: firstLeaf(record, number), sha256: hash('sha256', bytes) };
+    await this.#parts.store.write(bundle.sha256, bytes);
+    return bundleTable.insert(bundleId(record.prefix, number), bundle);
   }
 
   async #dropAbandoned<Row>(head: Stored<TreeRecord>, table: Table<Row>): Promise<boolean> {
@@ -154,28 +174,43 @@ export class Tiles {
 
   /** The hash in the row shows whether the journal still has the same entries. */
   async #rebuild({ first, sha256 }: Bundle): Promise<Buffer | undefined> {
-    const { leaves, store, log } = this.#parts;
+    const { store } = this.#parts;
+    const bytes = encodeBundle((await this.#tilesFromJournal(first)) ?? []);
+    const isRight = hash('sha256', bytes) === sha256;
+    if (isRight) await store.write(sha256, bytes);
+    this.#noteRebuild(Math.floor(first / BUNDLE_LEAVES), isRight, store.place(sha256));
+    return isRight ? bytes : undefined;
+  }
+
+  /** Returns the tiles of the bundle whose first real leaf is `first`, or undefined if the journal lacks an entry. */
+  async #tilesFromJournal(first: number): Promise<readonly Buffer[] | undefined> {
     const number = Math.floor(first / BUNDLE_LEAVES);
-    const edge = TreeEdge.blank(first);
+    const [edge, end] = [TreeEdge.blank(first), (number + 1) * BUNDLE_LEAVES];
     try {
-      for await (const run of leaves.read(first, (number + 1) * BUNDLE_LEAVES)) edge.append(run.hashes);
+      for await (const run of this.#parts.leaves.read(first, end)) edge.append(run.hashes);
     } catch (error) {
       if (!(error instanceof JournalError && error.code === 'corrupt')) throw error;
     }
+    if (edge.size < end) return undefined;
     const made = new Map(edge.changed.map(({ level, index, hashes }) => [`${level}/${index}`, hashes]));
     const blank = blankTile(0);
-    const bytes = encodeBundle(tilesOfBundle(number).map((place) => made.get(place.join('/')) ?? blank));
-    const facts = { bundle: store.place(sha256) };
-    if (hash('sha256', bytes) !== sha256) {
+    return tilesOfBundle(number).map((place) => made.get(place.join('/')) ?? blank);
+  }
+
+  #noteRebuild(number: number, isRight: boolean, bundle: string): void {
+    const { log } = this.#parts;
+    if (isRight) {
+      this.lost.delete(number);
+      log.warn('damaged tiles of the log were rebuilt from the journal', { bundle });
+    } else if (!this.lost.has(number)) {
+      this.lost.add(number);
       const advice = 'the journal no longer has their entries: see docs/operate/verify-log.md';
-      log.error('tiles of the log are damaged or missing', { ...facts, advice });
-      return undefined;
+      log.error('tiles of the log are damaged or missing', { bundle, advice });
     }
-    await store.write(sha256, bytes);
-    log.warn('damaged tiles of the log were rebuilt from the journal', facts);
-    return bytes;
   }
 }
+
+const firstLeaf = ({ first }: TreeRecord, number: number): number => Math.max(first, number * BUNDLE_LEAVES);
 
 /** Bundles that would have only blank leaves are not stored. */
 const firstBundle = ({ first }: TreeRecord): number => Math.floor(first / BUNDLE_LEAVES);

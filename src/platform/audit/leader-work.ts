@@ -48,6 +48,7 @@ export const journalWork =
       await follower.follow(signal);
       if (tick % DEAD_AFTER === 0) await closeDeadSessions();
       if (tick % STORE_EVERY !== STORE_EVERY - 1 && segment === journal.lastSegment) return;
+      if (segment !== journal.lastSegment) follower.checkPages();
       segment = journal.lastSegment;
       await store();
     });

@@ -7,7 +7,7 @@ import type { Clock } from '../../core/clock.ts';
 import { assertDefined } from '../../core/ids.ts';
 import type { JsonObject } from '../../core/json.ts';
 import { repeatSerially } from '../../core/repeat.ts';
-import { type Store, StoreError } from '../database/contract.ts';
+import type { Store } from '../database/contract.ts';
 import type { Leader } from '../database/leader.ts';
 import type { LogAuthenticator, RowAuthenticator, Rows } from '../database/rows-contract.ts';
 import type { EncodedEvent, EventFacts, JournalEntry } from './contract.ts';
@@ -100,14 +100,15 @@ export function openAudit(options: AuditOptions): Audit {
   const { sessions, closeOwn } = ownSessions(all, report);
   const found = { lastTime: 0, missingEntries: 0 };
   const stopping = new AsyncDisposableStack();
-  /** Returns the sessions of a front that was killed. A full disk must not stop the start, so the save may fail. */
+  /**
+   * Returns the sessions of a front that was killed. Neither a full disk nor a long rebuild of the views may hold up
+   * the start, so the sessions may be left to the next one.
+   */
   const resumeAlone = async () => {
-    await follower.follow().catch((error: unknown) => {
-      if (!(error instanceof StoreError)) throw error;
-      report(error);
-    });
-    stopping.defer(() => follower.save().catch(report));
-    return [...(await views.openSessions()).keys()];
+    const save = () => follower.save().catch(report);
+    if (follower.missingEntries > 0) await save();
+    stopping.defer(save);
+    return [...((await views.openSessions().catch(report)) ?? new Map<string, string>()).keys()];
   };
   return {
     ...views,

@@ -56,11 +56,10 @@ export class RecordedStates {
 
   /** Returns the last recorded state. Rejects with JournalError or StoreError. */
   async read(): Promise<RecordedState> {
-    const state = (await this.#follower.readOrRepair(lastState, '')).get('') ?? {
-      epoch: 0,
-      sha256: '',
-      at: 0,
-    };
+    const found = (await this.#follower.readOrRepair(lastState, '')).get('');
+    // The snapshot may be of a journal that was lost.
+    const state =
+      found !== undefined && found.at < this.#journal.size ? found : { epoch: 0, sha256: '', at: 0 };
     this.#at = state.at;
     return state;
   }

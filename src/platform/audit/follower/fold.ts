@@ -40,10 +40,11 @@ export class Fold {
   next: number;
   /** The number of names that have a value. */
   size = 0;
+  /** Whether the last entry stands for a lost one, whose gap the next entry will end. */
+  isAfterLoss = false;
   /** The topics of each reducer, with the values of their names. */
   readonly #values = new Map<Reducer, Map<string, Map<string, Json>>>();
   readonly #puts: readonly (readonly [Reducer, Put<Json>])[];
-  #isAfterLoss = false;
 
   /** With `isWanted`, entries give values only to the stored keys that pass it. */
   constructor(reducers: readonly Reducer[], next: number, isWanted?: (key: string) => boolean) {
@@ -60,8 +61,8 @@ export class Fold {
   add(entry: JournalEntry): EntryFacts {
     const facts = entryFacts(entry);
     // The time of a lost entry is not known, but the next entry is later.
-    if (entry.index > this.next || this.#isAfterLoss) this.addGap(facts.time);
-    this.#isAfterLoss = facts.name === ENTRY_LOST && facts.type === 'LockholmEvent';
+    if (entry.index > this.next || this.isAfterLoss) this.addGap(facts.time);
+    this.isAfterLoss = facts.name === ENTRY_LOST && facts.type === 'LockholmEvent';
     if (!isOwnerCopy(facts)) for (const [reducer, put] of this.#puts) reducer.apply(entry, facts, put);
     this.next = entry.index + 1;
     return facts;
@@ -83,7 +84,7 @@ export class Fold {
     for (const [reducer, topics] of later.#values)
       for (const [topic, names] of topics)
         for (const [name, value] of names) this.put(reducer, topic, name, value);
-    [this.next, this.#isAfterLoss] = [later.next, later.#isAfterLoss];
+    [this.next, this.isAfterLoss] = [later.next, later.isAfterLoss];
     return this;
   }
 

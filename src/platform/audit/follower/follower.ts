@@ -13,11 +13,12 @@ import { assertDefined } from '../../../core/ids.ts';
 import type { Json } from '../../../core/json.ts';
 import { coalesceRuns } from '../../database/coalesce-runs.ts';
 import { retryConflicts } from '../../database/conflict.ts';
+import { StoreError } from '../../database/contract.ts';
 import { type JournalEntry, JournalError, type ReadFilter, type ServerJournal } from '../contract.ts';
 import { isOwnEvent, leafHash } from '../entry.ts';
 import { Fold, type Reducer, rangeOf } from './fold.ts';
 import { DamagedPageError, isInRange, type Place } from './pages.ts';
-import { emptied, type Snapshot, Snapshots, type SnapshotsOptions } from './snapshots.ts';
+import { type Snapshot, Snapshots, type SnapshotsOptions } from './snapshots.ts';
 
 /** A node journals this to make the leader look for damaged pages. */
 export const DERIVED_ROW_REFUSED = 'DerivedRowRefused';
@@ -53,6 +54,8 @@ export class Follower {
   /** The values after those. */
   #recent: Fold;
   #mayBeDamaged = false;
+  /** The signal of the last `follow`, which also ends a repair. */
+  #signal: AbortSignal | undefined;
 
   constructor(parts: FollowerParts) {
     this.#parts = parts;
@@ -111,12 +114,18 @@ export class Follower {
 
   /** Reads the journal to its present end, and saves whenever that is due. */
   async follow(signal?: AbortSignal): Promise<void> {
+    this.#signal = signal;
     let end: number | undefined;
     do {
       await this.advance();
       end ??= this.#parts.journal.size;
       if (this.#isSaveDue) await this.save();
     } while (this.#recent.next < end && !signal?.aborted);
+  }
+
+  /** Makes the next save read every page, so that damage is found while the journal can still mend it. */
+  checkPages(): void {
+    this.#mayBeDamaged = true;
   }
 
   /** Stores the values of the entries that have been applied. Rejects with StoreError, also if another node saves. */
@@ -128,6 +137,8 @@ export class Follower {
       await this.#save();
     } catch (error) {
       if (!(error instanceof DamagedPageError)) throw error;
+      if ((await this.#snapshots.load(this.#base)) !== this.#base)
+        throw new StoreError('conflict', 'another node has stored a snapshot');
       this.#noteDamage(error);
       await this.#save();
     }
@@ -165,18 +176,25 @@ export class Follower {
   }
 
   /**
-   * A snapshot that is ahead of the journal keeps its values, because the entries that gave them were lost. One whose
-   * last entry differs would skip entries of this journal, so it is dropped.
+   * Values may be all that is left of expired entries, so authentic ones are never dropped. If the root is forged or
+   * removed, the known snapshot stays, and is saved over it. If its last entry is not this journal's, it might skip
+   * entries, so all are applied again. Only counts then become too high.
    */
   async #adopt(found: Snapshot, known: Snapshot | undefined): Promise<void> {
     const { journal, reducers, name, onDamage } = this.#parts;
     const { size } = journal;
     const leaf = await this.#leafBefore(found.index);
+    const isLost =
+      found.authentic === undefined && (found.content !== '' || (await this.#snapshots.hasPages()));
     if (this.#saving !== undefined || this.#base !== known) return;
     const isForeign = leaf !== undefined && found.leaf !== undefined && leaf !== found.leaf;
-    if (isForeign || (!found.isAuthentic && found.content !== ''))
-      onDamage(new DamagedPageError(`the derived row ${name}/root is not authentic, or of another journal`));
-    this.#base = isForeign ? emptied(found) : found;
+    if (isLost || isForeign)
+      onDamage(new DamagedPageError(`the derived row ${name}/root is missing, forged or of another journal`));
+    if (found.authentic === undefined && known?.authentic !== undefined) {
+      [this.#base, this.#mayBeDamaged] = [{ ...known, content: found.content }, true];
+      return;
+    }
+    this.#base = isForeign ? { ...found, index: 0 } : found;
     this.#recent = new Fold(reducers, Math.min(this.#base.index, size));
     this.missingEntries = Math.max(0, this.#base.index - size);
   }
@@ -203,7 +221,7 @@ export class Follower {
       this.#recent,
       this.#mayBeDamaged,
     ];
-    if (saving.next === base.index && saving.size === 0 && !mayBeDamaged) return;
+    if (saving.isAfterLoss || (saving.next === base.index && saving.size === 0 && !mayBeDamaged)) return;
     [this.#saving, this.#recent, this.#mayBeDamaged] = [
       saving,
       new Fold(this.#parts.reducers, saving.next),
@@ -228,9 +246,15 @@ export class Follower {
   async #deriveAgain(lost: readonly Place[], end: number): Promise<Fold> {
     const { journal, reducers, filter, clock } = this.#parts;
     const fold = new Fold(reducers, 0, (key) => lost.some((place) => isInRange(key, place)));
-    for await (const entry of journal.read(0, filter)) {
-      if (entry.index >= end) break;
-      fold.add(entry);
+    try {
+      for await (const entry of journal.read(0, filter)) {
+        this.#signal?.throwIfAborted();
+        if (entry.index >= end) break;
+        fold.add(entry);
+      }
+    } catch (error) {
+      // Retention waits for this save, so a damaged block would never expire. It counts as a gap.
+      if (!(error instanceof JournalError && error.code === 'corrupt')) throw error;
     }
     if (fold.next < end) fold.addGap(clock.now());
     return fold;

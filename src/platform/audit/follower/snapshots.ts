@@ -44,8 +44,8 @@ export interface Position {
   readonly leaf?: string | undefined;
   /** For the states of rows, the number of the last change. */
   readonly sequence?: number | undefined;
-  /** While a conversion is unfinished, the id of the last row that it has read. */
-  readonly converted?: string | undefined;
+  /** While a conversion is unfinished, the id of the last row that it has read, and a hash of all of them. */
+  readonly converted?: readonly [id: string, hash: string] | undefined;
 }
 
 interface Root extends Position, Tree {
@@ -57,7 +57,8 @@ interface Root extends Position, Tree {
 export interface Snapshot extends Root {
   /** The content of the root's row, or the empty string if there is none. */
   readonly content: string;
-  readonly isAuthentic: boolean;
+  /** The authentic content that a save begins with. It is absent if the root is missing or forged. */
+  readonly authentic: string | undefined;
 }
 
 export interface SnapshotsOptions {
@@ -108,7 +109,16 @@ export class Snapshots {
     if (content === known?.content) return known;
     const hasMac = row !== undefined && row.mac.length > 0 && row.mac.length <= MAX_MAC_BYTES;
     const isAuthentic = hasMac && (await this.#authenticator.verify([row]))[0] === true;
-    return { ...(isAuthentic ? (JSON.parse(content) as Root) : EMPTY_ROOT), content, isAuthentic };
+    return {
+      ...(isAuthentic ? (JSON.parse(content) as Root) : EMPTY_ROOT),
+      content,
+      authentic: isAuthentic ? content : undefined,
+    };
+  }
+
+  /** A save writes a root before any page, so pages without a root show that it was removed. */
+  async hasPages(): Promise<boolean> {
+    return (await this.#store.scan(table, this.#id('page/'), { limit: 1 })).length > 0;
   }
 
   /** Yields the leaves that may have keys of a range, or all leaves. Rejects with DamagedPageError. */
@@ -151,7 +161,7 @@ export class Snapshots {
     const list = Buffer.from(JSON.stringify(unused));
     put.push({ table, id: this.#id('unused'), version: 1, content: list, mac: NO_MAC });
     await this.#store.commit({ put: [...put, await this.#rootRow(content, claim)] });
-    return { ...root, content, isAuthentic: true };
+    return { ...root, content, authentic: content };
   }
 
   /** Deletes the pages that the last save has replaced. If this fails, the next save repeats it. */
@@ -191,7 +201,7 @@ export class Snapshots {
   async #claim(base: Snapshot): Promise<RowState> {
     const row = await this.#store.get(table, this.#id('root'));
     if (textOf(row) !== base.content) throw new StoreError('conflict', 'another node has stored a snapshot');
-    const content = base.isAuthentic ? base.content : JSON.stringify(EMPTY_ROOT);
+    const content = base.authentic ?? JSON.stringify(EMPTY_ROOT);
     const claim = await this.#rootRow(content, { version: row?.version ?? 0, mac: row && macText(row) });
     await this.#store.commit({ put: [claim] });
     return { table, id: claim.id, version: claim.version, mac: macText(claim) };

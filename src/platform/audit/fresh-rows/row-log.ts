@@ -137,12 +137,14 @@ export class RowLog {
 
   async #save(): Promise<void> {
     let [index, changes] = [this.savedIndex, 0];
+    // Retention is about to remove entries, after which a damaged page would hold the next start.
+    const isChecked = this.savedIndex < this.#parts.journal.lastSegment;
     await this.#snapshots.save(() => {
       // A snapshot would make the incomplete states look complete.
       if (this.isIncomplete) return undefined;
       [index, changes] = [this.#index, this.#unsaved];
       return { index, sequence: this.#sequence, states: this.states };
-    });
+    }, isChecked);
     this.#unsaved -= changes;
     this.savedIndex = index;
   }

@@ -41,15 +41,17 @@ export class SavedStates {
   /**
    * Stores the states as they are when it calls `current`, unless that returns undefined. Rejects with StoreError, also if
    * another node stores a snapshot, or with RowError for a damaged page. The next save then replaces all pages.
+   * With `isChecked` it reads every page first, and replaces them all if one is damaged.
    */
-  async save(current: () => StatesAt | undefined): Promise<void> {
+  async save(current: () => StatesAt | undefined, isChecked = false): Promise<void> {
     const known = this.#base;
     const base = await this.#snapshots.load(known);
+    const isIntact = base === known && (!isChecked || (await this.#snapshots.findDamage(base)).length === 0);
     const found = current();
     if (found === undefined) return;
     const { states, ...position } = found;
     const changed = states.takeChanged();
-    const isPartial = base === known && base.top !== '' && changed !== undefined;
+    const isPartial = isIntact && base.top !== '' && changed !== undefined;
     const keys = isPartial ? [...changed].sort() : [...states.keysFrom('')];
     const changes = keys.map((key) => [key, states.get(key)] as const);
     const apply = (_: unknown, state: string) => (state === ABSENT ? undefined : state);

@@ -37,10 +37,16 @@ export const outputCounts: Reducer<number> = {
     const key = facts.uses.at(-1)?.keyArn;
     if (kind === undefined || key === undefined || facts.errorCode !== undefined) return;
     if (kind.ciphertext) put(key, 'ciphertexts', 1);
-    if (kind.clear !== undefined) put(key, `${kind.clear} ${principalOf(entry, facts)}`, 1);
+    if (kind.clear !== undefined) put(key, countName(kind.clear, principalOf(entry, facts)), 1);
   },
   merge: (earlier, later) => earlier + later,
 };
+
+/** Callers choose the names of their sessions, and could add a count with each. So a role's sessions share one. */
+export function countName(clear: string, principal: string): string {
+  const isSession = principal.startsWith('arn:aws:sts:');
+  return `${clear} ${isSession ? `${principal.slice(0, principal.lastIndexOf('/') + 1)}*` : principal}`;
+}
 
 export function keyOutputsIn(counts: ReadonlyMap<string, number>): KeyOutputs {
   const byPrincipal = (prefix: string) =>
