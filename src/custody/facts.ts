@@ -47,6 +47,8 @@ export const vocabulary = {
   chooses: { party: 'text', process: 'text', mode: ['auto', 'tenant'] },
   place: { place: 'text', kind: 'text', host: 'text?', until: 'time?' },
   reader: { party: 'text', place: 'text' },
+  /** The secret is a credential with which anybody can read the place. */
+  opens: { secret: 'text', place: 'text' },
   /** No copy of a row is left in the place this many days after its deletion. */
   retention: { place: 'text', days: 'count' },
   stored: { secret: 'text', place: 'text', under: 'text' },

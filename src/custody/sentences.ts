@@ -75,6 +75,7 @@ const things = new Map([
   ['data-folder', 'the data folder'],
   ['seal-file', 'the seal’s file'],
   ['seal', 'the seal'],
+  ['settings-file', 'the file with the server’s'],
   ['secrets-folder', 'the saved secrets of'],
   ['secrets-copy', 'a possible copy of the secrets of'],
   ['command', 'the lockholm command'],
@@ -158,6 +159,8 @@ function factWords(fact: Fact): string {
       return `the machine ${fact.host} holds ${thing(fact.place)}`;
     case 'reader':
       return `${who} can read ${thing(fact.place)}`;
+    case 'opens':
+      return `${thing(fact.secret)} can read ${thing(fact.place)}`;
     case 'stored':
       return `there is a copy in ${thing(fact.place)}, ${fact.under === CLEAR ? 'unencrypted' : `encrypted under ${thing(fact.under)}`}`;
     case 'material':

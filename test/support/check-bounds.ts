@@ -8,10 +8,11 @@ import {
   accountCallers,
   anonymousCallers,
   entityCallers,
+  federatedCallers,
   proxyCallers,
   tokenBearers,
 } from '../../src/platform/auth/caller-sets.ts';
-import type { OidcProvider, Role } from '../../src/platform/auth/directory/entity.ts';
+import type { OidcProvider, Role, User } from '../../src/platform/auth/directory/entity.ts';
 import { CallerPermissions, compileStored, type Permissions } from '../../src/platform/auth/permissions.ts';
 import { bounds, type CallerSet } from '../../src/platform/auth/policy/bounds.ts';
 import { PolicyAuthorizer } from '../../src/platform/auth/policy-authorizer.ts';
@@ -31,6 +32,8 @@ function nodesOf(caller: Caller, own: Permissions): readonly { callers: CallerSe
   }
   const [id] = principalId.split(':');
   const all = { callers: accountCallers(account, (member) => member === id || member === session?.source) };
+  if (type === 'FederatedUser' && session?.source)
+    return [all, { callers: federatedCallers({ account, id: session.source } as User), own }];
   if (type !== 'IAMUser' && type !== 'AssumedRole') return [all];
   const [, path, name] = /(\/(?:.*\/)?)(.*)/.exec(principalArnOf(caller)) ?? [];
   const entity = { account, id, path, name, ...(type === 'AssumedRole' && { trust: '' }) };

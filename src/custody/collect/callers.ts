@@ -1,16 +1,13 @@
 /** Maps the graph of principals to parties: who can read a subject through the API, and who has done so. */
 
 import { parseAccountId } from '../../core/ids.ts';
-import { MAX_SESSION_MS, poolTopic, UNKNOWN_HOLDER } from '../../platform/audit/views/deliveries.ts';
-import { UNKNOWN_POOL } from '../../services/ec2/index.ts';
 import { bucketArn } from '../../services/s3/index.ts';
 import { assumed, recorded, withBasis } from '../basis.ts';
-import { ASK_OPERATOR, type Doubt, NEW_DATA } from '../doubts.ts';
+import { ASK_OPERATOR, type Doubt } from '../doubts.ts';
 import type { Fact, FactWithoutBasis, PartyKind } from '../facts.ts';
 import type { Cuts } from './access-path.ts';
 import { disksUnder } from './disks.ts';
 import { bucketGate, type Gate, keyGate, relativeGates } from './gates.ts';
-import { originOf } from './issued.ts';
 import type { KeyHistory } from './key-history.ts';
 import type { AccountsWithAccess } from './key-use.ts';
 import {
@@ -20,27 +17,16 @@ import {
   bucketName,
   credentialName,
   HIDDEN_ACCOUNT,
-  KEPT_BY_PROVIDER,
   outsiderParty,
-  sseS3Name,
   XKS_PROVIDER,
 } from './names.ts';
 import { pastReadNotes, type ReadResource } from './past-reads.ts';
-import type { People } from './people.ts';
 import type { Question } from './question.ts';
 import { isCertain, type Path, type Reach } from './reach.ts';
-import type { Credentials, KnownBackup, Sources } from './sources.ts';
-import type { XksProxies } from './xks-proxies.ts';
+import { findRecipients, type RecipientParts } from './recipients.ts';
 
-interface CallersParts {
-  readonly sources: Sources;
-  readonly reach: Reach;
-  readonly proxies: XksProxies;
-  readonly people: People;
+interface CallersParts extends RecipientParts {
   readonly accountNames: ReadonlyMap<string, string>;
-  readonly backups: readonly KnownBackup[];
-  readonly credentials: readonly Credentials[];
-  readonly hasLostDeclarations: boolean;
 }
 
 /** The collectors tie parties of these kinds to whatever they have, so the absence of a fact is meaningful. */
@@ -137,7 +123,7 @@ export class Callers {
     const { subject, bucketKeys = [], earlier = [] } = question;
     const isDefault = record?.manager === 'AWS' && bucketKeys[0]?.account === record.account;
     if (record !== undefined && !isDefault) return [await keyGate(sources.rows, record)];
-    const gates = await Array.fromAsync(bucketKeys, ({ bucket }) => {
+    const gates = await Array.fromAsync(question.isEmptied ? [] : bucketKeys, ({ bucket }) => {
       const prefix = `${bucketName(bucket.id)}/`;
       const isOne = 'object' in subject && subject.object.startsWith(prefix);
       return bucketGate(sources.rows, bucket, isOne ? subject.object.slice(prefix.length) : undefined);
@@ -167,108 +153,10 @@ export class Callers {
     keys: readonly KeyHistory[],
     others: ReadonlySet<string>,
   ): Promise<readonly Fact[]> {
-    const { sources, reach } = this.#parts;
-    const { bucketKeys = [], earlierBuckets = [], caller, disk, copiedToPool } = question;
-    const pools = disk ? [disk, ...disk.earlier] : [];
-    const formerOwners = pools.flatMap(({ account }) => (account === disk?.account ? [] : account));
-    const unknownUntil = this.#unknownUntil(new Set([...keys.map(({ account }) => account), ...others]));
-    // A tenant must not learn who read a bucket that may be another account's.
-    const traced = earlierBuckets.flatMap(({ name, created, isVisible }) =>
-      name && (isVisible || sources.viewer === undefined) ? { arn: bucketArn(name), created } : [],
+    const found = await findRecipients(this.#parts, question, keys, others);
+    return found.flatMap(({ origin, ...doubt }) =>
+      isOwner(question, origin) ? [] : this.doubtFacts(origin, doubt),
     );
-    const topics = [
-      ...traced,
-      ...(copiedToPool ? [{ arn: poolTopic(copiedToPool), created: 0 }] : []),
-      ...pools.map(({ pool }) => ({
-        arn: poolTopic(pool),
-        created: disk?.earlier.length === 0 ? disk.created : 0,
-      })),
-      ...keys.flatMap(({ name, nameInFacts: arn, record }) =>
-        name ? { arn, created: record?.created ?? 0 } : [],
-      ),
-      ...bucketKeys.map(({ bucket }) => ({ arn: bucketArn(bucket.id), created: bucket.value.created })),
-    ];
-    const origins = new Set<string>();
-    for (const { arn, created } of topics) {
-      if (created <= unknownUntil) origins.add(UNKNOWN_HOLDER);
-      for (const delivery of await sources.deliveries(arn)) {
-        // Data that S3 decrypts for a caller is on record for the bucket that it came from.
-        if (delivery.last < created || (delivery.of === 'service' && bucketKeys.length > 0)) continue;
-        // The readers of a volume are on record for its pool, and count here only if the subject is the key.
-        if (delivery.of === 'volume' && !('key' in question.subject)) continue;
-        for (const holder of reach.issued.holdersOf(delivery))
-          origins.add(holder === caller?.holder ? caller.origin : originOf(holder));
-      }
-    }
-    const byProxy = await this.#proxyHolders(question, keys, origins.has(UNKNOWN_HOLDER));
-    const doubt = (all: readonly string[], because: string, settle = NEW_DATA) =>
-      all.flatMap((origin) => (isOwner(question, origin) ? [] : this.#unproven(origin, { because, settle })));
-    // Anonymous callers can read only under SSE-S3.
-    const anonymous = keys.some(({ nameInFacts, account }) => nameInFacts === sseS3Name(account))
-      ? [ANYBODY]
-      : [];
-    const unrecorded = origins.delete(UNKNOWN_HOLDER)
-      ? [...reach.registered, ...anonymous, ...(caller ? [caller.origin] : [])]
-      : [];
-    return withBasis(
-      recorded('journal'),
-      ...doubt([...origins], 'has received plaintext or a data key, and may have kept it'),
-      ...doubt(byProxy.provider, KEPT_BY_PROVIDER),
-      ...doubt(byProxy.creators, 'has created a credential of an XKS proxy of the key, and may have kept it'),
-      ...doubt(formerOwners, 'has owned a snapshot that it was made from'),
-      ...doubt(
-        (sources.viewer && formerOwners.length > 0) || pools.some(({ pool }) => pool === UNKNOWN_POOL)
-          ? [ANYBODY]
-          : [],
-        'may have read it in a snapshot that this report cannot trace',
-        sources.viewer ? ASK_OPERATOR : NEW_DATA,
-      ),
-      ...doubt(unrecorded, 'may have read it at a time that the journal no longer covers'),
-      ...doubt(
-        traced.length < earlierBuckets.length ? [ANYBODY] : [],
-        'may have read it in a bucket or under a key that this report cannot trace',
-        sources.viewer ? ASK_OPERATOR : NEW_DATA,
-      ),
-      ...doubt(
-        sources.isDevFolder() && !sources.checksNoSignatures() ? [ANYBODY] : [],
-        'may have taken data or credentials while the server ran with --dev',
-        'Keep real data on a server whose data folder has never been used with --dev.',
-      ),
-      ...doubt(
-        this.#parts.hasLostDeclarations ? [ANYBODY] : [],
-        'may have had access to the server or its seal at a time whose declarations are lost',
-        'Have the operator find the lost rows with lockholm rows check, and restore them from a backup.',
-      ),
-    );
-  }
-
-  /** Returns the origins that have had the keys used through a proxy, or its credentials. */
-  async #proxyHolders({ subject, caller }: Question, keys: readonly KeyHistory[], hasGap: boolean) {
-    const { sources, reach, people, proxies } = this.#parts;
-    const [provider, creators] = [new Set<string>(), new Set<string>()];
-    for (const { nameInFacts, account } of 'key' in subject ? keys : []) {
-      const found = await proxies.history(sources, nameInFacts);
-      const mayHaveCalled = hasGap && (proxies.isIn(account) || people.isDeclared(XKS_PROVIDER));
-      if (found.uses.length > 0 || mayHaveCalled) provider.add(XKS_PROVIDER);
-      for (const holder of found.creators.flatMap((delivery) => [...reach.issued.holdersOf(delivery)]))
-        creators.add(
-          holder === caller?.holder ? caller.origin : holder === UNKNOWN_HOLDER ? ANYBODY : originOf(holder),
-        );
-    }
-    return { provider: [...provider], creators: [...creators] };
-  }
-
-  /** Returns the last time at which the journal cannot say who acted as one of these accounts, or -1. */
-  #unknownUntil(accounts: ReadonlySet<string>): number {
-    const { reach, backups, credentials } = this.#parts;
-    const gap = reach.issued.unknownUntil;
-    // Credentials that were issued during a gap outlast it.
-    if (credentials.some(({ account, created }) => created <= gap && accounts.has(account))) return Infinity;
-    // A rollback loses the later entries, but also ends the credentials of that time.
-    const rollbacks = backups.flatMap(({ kind, completed = Infinity }) =>
-      kind === 'unknown' ? completed : [],
-    );
-    return Math.max(gap < 0 ? gap : gap + MAX_SESSION_MS, ...rollbacks);
   }
 
   /** Returns notes on the recorded reads of the subject's keys and buckets. */

@@ -58,6 +58,7 @@ import { People, peopleFacts } from './people.ts';
 import type { Question } from './question.ts';
 import { Reach } from './reach.ts';
 import { findSecrets, secretFacts, sessionKeyFacts } from './secrets.ts';
+import { settingFileFacts } from './setting-files.ts';
 import type { Credentials, KnownBackup, Machine, Sources } from './sources.ts';
 import { XksProxies } from './xks-proxies.ts';
 
@@ -303,10 +304,11 @@ export class Collector {
       ...callers.keeperFacts([...accounts.map(({ id }) => id), ...others]),
       ...(await callers.receivedFacts(question, keys, others)),
     ];
-    const facts = withCustodians(unapproved, this.#common, this.#sources.viewer);
+    const facts = withCustodians(unapproved, this.#common, this.#sources);
     const checkSoleHolders = (each: readonly Fact[]) => withUntracedImports(this.#sources, keys, each);
     const collected = [
       ...(await checkSoleHolders(facts)),
+      ...settingFileFacts({ people, machine, keys, backups: groups, facts }),
       ...sessionKeyFacts(machine, facts),
       ...objectKeyFacts(question, this.#common, facts),
       ...formerFacts(accessPeriods, facts),

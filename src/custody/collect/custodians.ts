@@ -1,4 +1,6 @@
 /** The effect of custodians on who can read: docs/reference/custody.md, "Custodians". */
+import { MAX_SESSION_MS, UNKNOWN_HOLDER } from '../../platform/audit/views/deliveries.ts';
+import { idPrefixes } from '../../platform/auth/directory/entity.ts';
 import {
   approvingRoles,
   type CoveredAction,
@@ -8,9 +10,11 @@ import {
 } from '../../platform/service/custodians/rules.ts';
 import { enforced, recorded, withBasis } from '../basis.ts';
 import { type Fact, type FactOf, type FactWithoutBasis, factsOfKind, OPERATOR } from '../facts.ts';
+import type { Callers } from './callers.ts';
+import { type Issued, originOf } from './issued.ts';
 import { ANY_ACCOUNT, COMMAND, credentialName, isApprovable, XKS_PROVIDER } from './names.ts';
 import type { People } from './people.ts';
-import type { Credentials, Machine } from './sources.ts';
+import type { Credentials, Machine, Sources } from './sources.ts';
 
 /** Every other action counts as a way to read, so a new one cannot be forgotten. */
 const ONLY_DESTROY: readonly string[] = ['clock', 'erase-backups'] satisfies readonly CoveredAction[];
@@ -34,25 +38,50 @@ export interface CustodianContext {
 }
 
 /**
+ * Returns the accounts in which staff may still have a session. A session outlives the access key that obtained it, and
+ * that key may have been used after the rules began. So each live session counts until all sessions were ended once.
+ * Even then one counts that a role has obtained, if its chain of sessions leads back to before the rules: such a chain
+ * survives the routine replacement of the key that signs sessions.
+ */
+function accountsWithOlderSessions(
+  issued: Issued,
+  established: number,
+  { now, sessionKeysSince }: Pick<Sources, 'now' | 'sessionKeysSince'>,
+): readonly string[] {
+  const wereEnded = sessionKeysSince() > established;
+  return issued.all.flatMap((delivery) => {
+    const { holder, of, last, accessKeyId, sessionKeyCreated = Infinity } = delivery;
+    const end = of === '' ? last + MAX_SESSION_MS : last;
+    if (accessKeyId !== undefined || end <= now() || sessionKeyCreated < sessionKeysSince()) return [];
+    const isChained = holder.includes(`/${idPrefixes.role}`) && issued.beginningOf(delivery) <= established;
+    return !wereEnded || isChained ? originOf(holder) : [];
+  });
+}
+
+/**
  * Replaces the powers that the server gives to confined staff with shares of them. Everyone in the rules has a share
- * too, because each can be the requester. `viewer` is the tenant who asks.
+ * too, because each can be the requester.
  */
 export function withCustodians(
   facts: readonly Fact[],
-  context: CustodianContext,
-  viewer?: string,
+  context: CustodianContext & { readonly callers: Pick<Callers, 'reach'> },
+  sources: Pick<Sources, 'viewer' | 'now' | 'sessionKeysSince'>,
 ): readonly Fact[] {
   const { custodians, people, machine, credentials } = context;
   if (custodians === undefined) return facts;
   const staff = people.of('staff');
   // Staff could have kept an access key from before the rules. A tenant cannot see the keys of other accounts.
   const older = credentials.filter(({ created }) => created <= custodians.established);
-  const kept = new Set(older.flatMap(({ account }) => [account, ANY_ACCOUNT].map(credentialName)));
+  const inSession = accountsWithOlderSessions(context.callers.reach.issued, custodians.established, sources);
+  const accounts = [...older.map(({ account }) => account), ...inSession];
+  const kept = new Set(accounts.flatMap((account) => [account, ANY_ACCOUNT].map(credentialName)));
   const ofProxies = credentialName(XKS_PROVIDER);
   if (context.proxies?.credentials.some(({ created }) => created <= custodians.established))
     kept.add(ofProxies);
-  const isSeen = (secret: string) => secret === ofProxies || secret.startsWith(credentialName(viewer ?? ''));
-  const needsQuorum = (secret: string) => secret === COMMAND || (isSeen(secret) && !kept.has(secret));
+  const isSeen = (secret: string) =>
+    secret === ofProxies || secret.startsWith(credentialName(sources.viewer ?? ''));
+  const needsQuorum = (secret: string) =>
+    secret === COMMAND || (isSeen(secret) && !kept.has(secret) && !inSession.includes(UNKNOWN_HOLDER));
   const isPower = (fact: Fact): fact is FactOf<'keeper'> =>
     fact.fact === 'keeper' &&
     fact.basis.basis === 'enforced' &&

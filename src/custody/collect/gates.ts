@@ -42,6 +42,7 @@ export interface Gate {
 
 export const ASSUME_ROLE = 'sts:AssumeRole';
 export const ASSUME_WITH_TOKEN = 'sts:AssumeRoleWithWebIdentity';
+export const FEDERATE = 'sts:GetFederationToken';
 const CREATE_ACCESS_KEY = 'iam:CreateAccessKey';
 
 const byEffect = Map.groupBy(effectsByAction(services), ([, effect]) => effect);
@@ -163,9 +164,9 @@ export function entityGate(entity: User | Role): Gate {
     : { ...common, kind: 'user', attempts: by(CREATE_ACCESS_KEY), isPrivate: true };
 }
 
-/** The ways to take over an account. They include any way to become a principal that `entityGate` does not model. */
+/** The ways to take over an account. They include any way to become a principal that `entityGate` and steps.ts do not model. */
 export const takeovers: readonly Attempt[] = [...actionsWith('account'), ...actionsWith('becomes')]
-  .filter((action) => ![ASSUME_ROLE, ASSUME_WITH_TOKEN, CREATE_ACCESS_KEY].includes(action))
+  .filter((action) => ![ASSUME_ROLE, ASSUME_WITH_TOKEN, CREATE_ACCESS_KEY, FEDERATE].includes(action))
   .flatMap((action): readonly Attempt[] => [
     { action, effect: 'account', resource: `arn:aws:${action.split(':', 1)[0]}:`, isPrefix: true },
     { action, effect: 'account', resource: '*' },

@@ -1,5 +1,5 @@
 /** Traces sessions and access keys back to whoever caused their creation. */
-import { type Delivery, UNKNOWN_HOLDER } from '../../platform/audit/views/deliveries.ts';
+import { type Delivery, federatedHolder, UNKNOWN_HOLDER } from '../../platform/audit/views/deliveries.ts';
 
 /** The journal's record of credentials. */
 export class Issued {
@@ -19,13 +19,27 @@ export class Issued {
 
   /** Returns the delivery's holder, those who had that holder's credentials at the time, and so on. */
   holdersOf(delivery: Delivery): ReadonlySet<string> {
+    return new Set(Array.from(this.#chainOf(delivery), ({ holder }) => holder));
+  }
+
+  /** Returns when the first of those holders got its credentials, in ms since the epoch. */
+  beginningOf(delivery: Delivery): number {
+    return this.#chainOf(delivery)
+      .values()
+      .reduce((time, { first }) => Math.min(time, first), Infinity);
+  }
+
+  #chainOf(delivery: Delivery): ReadonlySet<Delivery> {
     const chain = new Set([delivery]);
     for (const { holder, first, last, accessKeyId } of chain) {
       const lastCall = accessKeyId === undefined ? last : first;
-      for (const earlier of this.#byPrincipal.get(holder) ?? [])
+      // Earlier versions recorded a federated user's session as one of the account's root.
+      const account = originOf(holder);
+      const names = holder === federatedHolder(account) ? [holder, `${account}/${account}`] : [holder];
+      for (const earlier of names.flatMap((name) => this.#byPrincipal.get(name) ?? []))
         if (earlier.first <= lastCall && earlier.last >= first) chain.add(earlier);
     }
-    return new Set(Array.from(chain, ({ holder }) => holder));
+    return chain;
   }
 }
 

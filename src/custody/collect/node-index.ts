@@ -1,6 +1,7 @@
 /** Finds the few users and roles that could pass a gate, so that a report need not try each with each key. */
 import { BudgetExceeded, StepBudget } from '../../core/step-budget.ts';
 import type { TimeSlice } from '../../core/time-slice.ts';
+import { isFederatedName } from '../../platform/auth/caller-sets.ts';
 import { literalBeginning } from '../../platform/auth/policy/bounds.ts';
 import type { CompiledPolicy } from '../../platform/auth/policy/compile.ts';
 import { lowerCase } from '../../platform/auth/policy/pattern.ts';
@@ -40,7 +41,8 @@ export class NodeIndex {
     policy: GatePolicy,
     also: Iterable<string> = [],
   ): Promise<Iterable<PrincipalNode>> {
-    if (policy.namesAll || this.#entities.length === 0) return [...this.#others, ...this.#entities];
+    if (this.#entities.length === 0 || policy.namesAll || namesFederatedUser(gate, policy))
+      return [...this.#others, ...this.#entities];
     const found = new Set(this.#others);
     const add = (nodes: readonly PrincipalNode[] = []): void => {
       for (const node of nodes) found.add(node);
@@ -68,6 +70,15 @@ export class NodeIndex {
     return { nodes, lengths: [...new Set(nodes.keys().map(({ length }) => length))] };
   }
 }
+
+const federatedGates = new WeakMap<Gate, boolean>();
+
+/** Any user may be able to create a federated user of that name. */
+const namesFederatedUser = (gate: Gate, { names }: GatePolicy): boolean =>
+  federatedGates.getOrInsertComputed(gate, () => {
+    const grantees = [...(gate.grants?.values() ?? [])].flat().map(({ grantee }) => `AWS:${grantee}`);
+    return [...names, ...grantees].some(isFederatedName);
+  });
 
 /** Turns the name of a session into that of its role. */
 function withoutSession(name: string): string {

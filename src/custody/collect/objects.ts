@@ -42,6 +42,8 @@ export interface Contents {
   readonly under: readonly ObjectsUnder[];
   readonly earlier: readonly EarlierMaterial[];
   readonly earlierBuckets: readonly EarlierBucket[];
+  /** When the oldest version was written, in ms since the epoch. 0 if a version has older content, or none exists. */
+  readonly written: number;
 }
 
 /**
@@ -63,10 +65,15 @@ export async function contentsOf(rows: Rows, bucket: string, object?: string): P
   };
   // Read uploads first, so that one that is completed in the meantime is found as an object.
   const uploads = object === undefined ? await uploadsIn(rows, found, remember) : [];
-  const counted = await countVersions(rows, versions, bucket, account, (row) => remember(row.earlier));
+  let oldest = Infinity;
+  const counted = await countVersions(rows, versions, bucket, account, (row) => {
+    remember(row.earlier);
+    oldest = Math.min(oldest, row.modified);
+  });
+  const written = history.size > 0 || counted.length === 0 ? 0 : oldest;
   const under = [...new Map([...uploads, ...counted].map((each) => [each.material, each])).values()];
   if (object !== undefined && under.length === 0) return undefined;
-  return { account, bucketKey, under, ...(await resolveHistory(rows, history.values(), account)) };
+  return { account, bucketKey, under, written, ...(await resolveHistory(rows, history.values(), account)) };
 }
 
 /** Returns the materials of unfinished uploads. Their parts are on disk, and any writer can complete them. */

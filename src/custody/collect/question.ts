@@ -16,6 +16,10 @@ export interface Question {
   /** The other materials that its objects were under before. */
   readonly earlier?: readonly EarlierMaterial[];
   readonly earlierBuckets?: readonly EarlierBucket[];
+  /** For a bucket or object, no content of it existed before this time, in milliseconds since the epoch. */
+  readonly contentSince?: number;
+  /** Set for a bucket that serves nothing, but whose deleted objects are still on the disk or in a backup. */
+  readonly isEmptied?: boolean;
   /** The keys of the buckets that the report is about. */
   readonly bucketKeys?: readonly BucketKeyOf[];
   readonly disk?: DiskSubject | undefined;

@@ -5,7 +5,7 @@
 
 import { type AccountId, parseAccountId, rootArn } from '../../core/ids.ts';
 import { TimeSlice } from '../../core/time-slice.ts';
-import { ISSUED } from '../../platform/audit/views/deliveries.ts';
+import { federatedHolder, ISSUED } from '../../platform/audit/views/deliveries.ts';
 import { accessKeyTable } from '../../platform/auth/access-keys.ts';
 import { listAccounts } from '../../platform/auth/accounts.ts';
 import {
@@ -13,6 +13,7 @@ import {
   anonymousCallers,
   callersOutside,
   entityCallers,
+  federatedCallers,
   permissionsOf,
   tokenBearers,
 } from '../../platform/auth/caller-sets.ts';
@@ -128,7 +129,15 @@ export class Reach {
     this.#addAccounts(snapshot.accounts);
     for (const entity of snapshot.entities.values()) {
       const [{ id, account }, gate] = [entity, entityGate(entity)];
-      this.#gates.set({ kind: 'entity', id, name: gate.arn, account, callers: entityCallers(entity) }, gate);
+      const hasSession =
+        snapshot.held
+          .get(id)
+          ?.get(id)
+          ?.some(({ kind }) => kind === 'session') === true;
+      const federated =
+        'trust' in entity ? {} : { federated: { callers: federatedCallers(entity), hasSession } };
+      const callers = entityCallers(entity);
+      this.#gates.set({ kind: 'entity', id, name: gate.arn, account, callers, ...federated }, gate);
       this.#addMentioned(gate);
     }
   }
@@ -362,7 +371,9 @@ async function readSnapshot({
     if (sessionKeyCreated < sessionKeysSince()) continue;
     const key = accessKeyId === undefined ? undefined : await rows.get(accessKeyTable, accessKeyId);
     if (last <= now() || (accessKeyId !== undefined && key === undefined)) continue;
-    const of = key?.value.user ?? delivery.of;
+    // A federated user's session counts as one of the user that created it.
+    const isFederated = delivery.of === federatedHolder(originOf(delivery.of));
+    const of = key?.value.user ?? (isFederated ? delivery.holder : delivery.of);
     await slice.yieldIfDue();
     const permit: Permit =
       last >= Number.MAX_SAFE_INTEGER

@@ -11,6 +11,9 @@ import type { ApprovedAction } from '../../platform/service/custodians/actions.t
 import type { Declared, DeclaredSince } from '../declarations.ts';
 import type { HsmFacts } from './hsm-facts.ts';
 
+/** The secrets that files of the settings can have, other than the seal. */
+export type FileSecret = 'bucket-credentials' | 'database-password' | 'volume-host-key' | 'init-material';
+
 export interface Machine {
   readonly host: string;
   /** The user of the operating system that runs the front and the engines. */
@@ -37,6 +40,8 @@ export interface Machine {
   };
   /** Ids of the access keys whose secrets are in the data folder's credentials file. */
   readonly accessKeysInFolder: readonly string[];
+  /** Where the secrets of the present settings are. */
+  readonly settingSecrets?: Readonly<Partial<Record<FileSecret, 'data disk' | 'other disk'>>>;
   /** Every name under which nodes have reached `lockholm volume-host`. */
   readonly volumeMachines?: readonly string[];
   /** Present if the data is in PostgreSQL, or has been. */

@@ -1,4 +1,5 @@
 /** The edges of the graph of principals: whether a set of callers can pass one gate. */
+import type { AccountId } from '../../core/ids.ts';
 import { compileStored, type Permissions } from '../../platform/auth/permissions.ts';
 import { bounds, type CallerSet } from '../../platform/auth/policy/bounds.ts';
 import type { CompiledPolicy, CompiledStatement } from '../../platform/auth/policy/compile.ts';
@@ -6,7 +7,7 @@ import { limitsClaim } from '../../platform/auth/policy/open-trust.ts';
 import { type PrincipalMatch, principalName } from '../../platform/auth/policy/principal.ts';
 import type { GrantRecord } from '../../services/kms/index.ts';
 import { type AccessStep, type Cuts, isCut, type Permit } from './access-path.ts';
-import { ASSUME_WITH_TOKEN, type Attempt, type Gate } from './gates.ts';
+import { ASSUME_WITH_TOKEN, type Attempt, FEDERATE, type Gate } from './gates.ts';
 
 export interface PrincipalNode {
   /** `stranger` is anybody who signs up with an issuer, and so cannot choose the claims that identify a customer. */
@@ -16,10 +17,12 @@ export interface PrincipalNode {
   /** As in `AccessStep.from`. */
   readonly name: string;
   /** For the bearer of a token, the account that has registered the issuer. */
-  readonly account: string | undefined;
+  readonly account: AccountId | undefined;
   readonly callers: CallerSet;
   /** The policies of a user or role. They MUST be loaded before a step from it is asked for. */
   own?: Permissions;
+  /** For a user, the federated users that it could create, and whether a session of its own may still be valid. */
+  readonly federated?: { readonly callers: CallerSet; readonly hasSession: boolean };
 }
 
 /** A gate's policy, and whom its Allows name. */
@@ -35,6 +38,7 @@ const policyKinds = { key: 'key policy', role: 'trust policy' } as const;
 export class Steps {
   readonly #cuts: Cuts;
   readonly #byText = new Map<string, GatePolicy>();
+  readonly #mayFederate = new WeakMap<PrincipalNode, boolean>();
   readonly #byGate = new WeakMap<Gate, GatePolicy>();
 
   constructor(cuts: Cuts) {
@@ -56,6 +60,32 @@ export class Steps {
 
   /** Returns a certain step if there is one, else a possible one. */
   find(node: PrincipalNode, gate: Gate): AccessStep | undefined {
+    return this.#findAs(node, gate) ?? this.#findFederated(node, gate);
+  }
+
+  /** Federated users can neither call IAM nor assume roles, so they matter only in the last step. */
+  #findFederated(node: PrincipalNode, gate: Gate): AccessStep | undefined {
+    const { federated, account } = node;
+    if (federated === undefined || account === undefined || ['role', 'user', 'account'].includes(gate.kind))
+      return undefined;
+    const resource = `arn:aws:sts::${account}:federated-user/`;
+    const mayFederate = this.#mayFederate.getOrInsertComputed(node, () => {
+      const request = { callers: node.callers, action: FEDERATE, resource, isPrefix: true };
+      const subject = { resourceAccount: account, policyIsRequired: false };
+      const { identity, boundary } = node.own ?? {};
+      return federated.hasSession || bounds(request, subject, { identity, boundary }).allowed !== 'never';
+    });
+    const step = mayFederate ? this.#findAs({ ...node, callers: federated.callers }, gate) : undefined;
+    return (
+      step && {
+        ...step,
+        conditions: [...step.conditions, 'if it acts as a federated user'],
+        isCertain: false,
+      }
+    );
+  }
+
+  #findAs(node: PrincipalNode, gate: Gate): AccessStep | undefined {
     if (!this.#mayPass(node, gate)) return undefined;
     if (gate.admitsOwner && node.kind === 'account' && node.account === gate.account) {
       const effect = gate.attempts[0]?.effect ?? 'reads';

@@ -1,4 +1,4 @@
-/** Follows the copies that the server made of a subject's data, to other keys, buckets and pools of blocks. */
+/** Finds all other subjects that hold a subject's data: copies in keys, buckets and pools of blocks, and keys that left a cluster. */
 
 import { isSafe } from '../../core/levels.ts';
 import { copiesTopic, IN_PLACE, poolTopic } from '../../platform/audit/views/deliveries.ts';
@@ -15,7 +15,10 @@ import { usedMaterials } from '../collect/objects.ts';
 import type { Sources } from '../collect/sources.ts';
 import { ASK_OPERATOR, type Doubt, NEW_DATA } from '../doubts.ts';
 import { type Fact, factsOfKind } from '../facts.ts';
+import { World } from '../rules/clause.ts';
+import { doubtAbout, hasUnknownOrigin } from '../rules/unknown.ts';
 import { type FoundSubject, SubjectError } from './found-subject.ts';
+import { transferredKeySubjects } from './hsm-subjects.ts';
 import type { ReporterParts } from './parts.ts';
 import { findWithHistory } from './subjects.ts';
 
@@ -23,7 +26,7 @@ import { findWithHistory } from './subjects.ts';
 const MAX_DESTINATIONS = 16;
 
 interface Destination {
-  /** The ARN of a key or bucket, or the topic of a pool. */
+  /** The name of an HSM's key, the ARN of a key or bucket, or the topic of a pool. */
   readonly place: string;
   /** The time of the first copy, in ms since the epoch. */
   readonly since: number;
@@ -40,7 +43,7 @@ interface Parts {
 /** Collects a subject's facts. A party that can read where its data was copied to is at best "not known". */
 export async function collectWithCopies(parts: Parts, found: FoundSubject): Promise<Collected> {
   const collected = await parts.collect(found);
-  const destinations = await destinationsOf(parts.sources, found);
+  const destinations = await holdersOf(parts.sources, found);
   if (destinations.length === 0) return collected;
   const doubts =
     destinations.length > MAX_DESTINATIONS
@@ -56,13 +59,41 @@ export async function collectWithCopies(parts: Parts, found: FoundSubject): Prom
   return all;
 }
 
+/**
+ * Returns every other subject that holds some of this one's data. A new kind of subject does not compile until it says
+ * how its data can leave.
+ */
+async function holdersOf(sources: Sources, found: FoundSubject): Promise<readonly Destination[]> {
+  switch (found.kind) {
+    case 'hsm-cluster':
+      return (await transferredKeySubjects(sources.rows, found)).map(({ name }) => ({
+        place: name,
+        since: 0,
+        key: '',
+      }));
+    // The collector follows a key from its cluster into KMS. A resource is judged by its keys alone.
+    case 'hsm-key':
+    case 'resource':
+      return [];
+    case 'key':
+    case 's3-root':
+    case 'bucket':
+    case 'object':
+    case 'volume':
+    case 'snapshot':
+      return destinationsOf(sources, found);
+  }
+}
+
 /** Returns the places with copies, and with copies of those. */
 async function destinationsOf(
   { deliveries, viewer }: Sources,
-  { kind, name, keys, disk, bucketKeys = [], earlierBuckets = [] }: FoundSubject,
+  { kind, name, keys, disk, bucketKeys = [], earlierBuckets = [], contentSince = 0 }: FoundSubject,
 ): Promise<readonly Destination[]> {
   const own = [
-    ...bucketKeys.map(({ bucket }) => [bucketArn(bucket.id), bucket.value.created] as const),
+    ...bucketKeys.map(
+      ({ bucket }) => [bucketArn(bucket.id), Math.max(bucket.value.created, contentSince)] as const,
+    ),
     ...(disk ? [disk, ...disk.earlier] : []).map(({ pool }) => [poolTopic(pool), 0] as const),
   ];
   const related = [name, ...keys.flatMap(({ record }) => (record ? relatedArns(record) : []))];
@@ -96,7 +127,9 @@ function doubtsAbout(parts: Parts, found: FoundSubject, to: Destination): Promis
 async function bucketDoubts(parts: Parts, found: FoundSubject, { place, since }: Destination) {
   const { sources, collector } = parts;
   const bucket = place.slice(bucketArn('').length);
-  const copy = await unlessRefused(findWithHistory(sources, bucketName(bucket)));
+  const present = await unlessRefused(findWithHistory(sources, bucketName(bucket)));
+  // Deleted objects are traced below, from the time of the copy.
+  const copy = present?.isEmptied ? undefined : present;
   const earlierBuckets = [{ name: bucket, created: since, isVisible: copy !== undefined }];
   const doubts = [
     ...(copy ? await copyDoubts(parts, found, copy) : []),
@@ -145,8 +178,18 @@ async function copyDoubts(parts: Parts, found: FoundSubject, copy: FoundSubject)
   };
   return [
     ...parts.collector.callers.withOwnerAsTenant(found, found.account, readerFacts(copy, collected, doubt)),
+    ...(hasUnknownHolder(collected) ? parts.collector.callers.doubtFacts(ANYBODY, doubt) : []),
     ...(copy.account === found.account ? [] : parts.collector.callers.doubtFacts(copy.account, doubt)),
   ];
+}
+
+/** Whether the answer is "not known" even for parties that the facts do not name. */
+function hasUnknownHolder({ facts }: Collected): boolean {
+  const world = new World(facts);
+  return (
+    doubtAbout(world, []) !== undefined ||
+    world.each('came').some(({ material }) => hasUnknownOrigin(world, material))
+  );
 }
 
 const untraced = ({ collector, sources }: Parts): readonly Fact[] =>

@@ -13,6 +13,7 @@ import { scanAll } from '../../platform/database/scan-all.ts';
 import { aliasesByKey, aliasTable, keyTable, lineageIds, regionsOf } from '../../services/kms/index.ts';
 import { bucketTable, isBucketName, isKey } from '../../services/s3/index.ts';
 import { bucketKeysOf } from '../collect/bucket-keys.ts';
+import { hasCopy } from '../collect/earlier-keys.ts';
 import { customerKeyHistory, type KeyName, kmsKeyHistory, s3RootHistory } from '../collect/key-history.ts';
 import { bucketName, customerKeysName, objectName } from '../collect/names.ts';
 import { contentsOf, keyNameOf, usedMaterials } from '../collect/objects.ts';
@@ -55,7 +56,7 @@ export async function findSubject(rows: Rows, given: string): Promise<FoundSubje
 
 /** Like `findSubject`, but a bucket also gets the materials of its deleted objects. Verdicts MUST rest on this. */
 export async function findWithHistory(sources: Sources, given: string): Promise<FoundSubject> {
-  const found = await findSubject(sources.rows, given);
+  const found = await withSkew(sources, await findSubject(sources.rows, given));
   const { kind, materials = [], earlier = [], bucketKeys: [own] = [] } = found;
   if (kind !== 'bucket' || own === undefined) return found;
   const addsNothing = ({ under, lastStored = Infinity }: EarlierMaterial): boolean =>
@@ -64,7 +65,32 @@ export async function findWithHistory(sources: Sources, given: string): Promise<
       (each) => each.under?.material === under?.material && (each.lastStored ?? Infinity) >= lastStored,
     );
   const used = await usedMaterials(sources, own.bucket.id, own.account, own.bucket.value.created);
-  return { ...found, earlier: [...earlier, ...used.filter((each) => !addsNothing(each))] };
+  const whole = { ...found, earlier: [...earlier, ...used.filter((each) => !addsNothing(each))] };
+  if (materials.length > 0) return whole;
+  const [backups, { nodes }] = await Promise.all([sources.backups(), sources.machine()]);
+  // PostgreSQL keeps deleted rows even after an erasure.
+  const left = used.filter((each) => nodes !== undefined || hasCopy(each, backups));
+  if (left.length === 0)
+    throw new SubjectError(
+      `bucket ${own.bucket.id} holds no object, and none is left on the disk or in a backup: there is nothing in it that anybody could read`,
+    );
+  const known = left.flatMap(({ under }) => under ?? []);
+  return {
+    ...whole,
+    isEmptied: true,
+    keys: distinctKeys(known.map(({ key }) => key)),
+    materials: known.map(({ material }) => material),
+    under: known.map(({ key, material }) => ({ material, key: key.name, objects: 0 })),
+  };
+}
+
+/** A read that began just before a write may have seen it, and the clocks of nodes differ. */
+const SKEW_MS = { server: 1000, nodes: 300_000 };
+
+async function withSkew({ machine }: Sources, found: FoundSubject): Promise<FoundSubject> {
+  if (!found.contentSince) return found;
+  const skew = SKEW_MS[(await machine()).nodes ? 'nodes' : 'server'];
+  return { ...found, contentSince: found.contentSince - skew };
 }
 
 const looksLikeKey = (text: string): boolean =>
@@ -175,11 +201,7 @@ async function findStored(rows: Rows, text: string): Promise<FoundSubject> {
         ? `there is no key and no bucket ${text}.${await suggestNames(rows, text)} Name a key by id, ARN or alias, a bucket by its name, an object by s3://BUCKET/KEY`
         : `there is no object ${object} in a bucket ${bucket}. Name one object or the whole bucket, not a prefix`,
     );
-  const { account, under, earlier, earlierBuckets, bucketKey } = contents;
-  if (under.length === 0)
-    throw new SubjectError(
-      `bucket ${bucket} holds no object: there is nothing in it that anybody could read`,
-    );
+  const { account, under, earlier, earlierBuckets, bucketKey, written } = contents;
   const name = object === undefined ? bucketName(bucket) : objectName(bucket, object);
   const keys = await Promise.all(
     under.map(({ key, material }) => {
@@ -199,5 +221,6 @@ async function findStored(rows: Rows, text: string): Promise<FoundSubject> {
     earlier,
     earlierBuckets,
     bucketKeys: [bucketKey],
+    contentSince: written,
   };
 }

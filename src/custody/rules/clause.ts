@@ -43,6 +43,7 @@ export const ruleNumbers = {
   controlsNextStart: 18,
   hasUnknownOrigin: 20,
   orderDisclosedContent: 27,
+  credentialReadsPlace: 28,
 } as const;
 
 export interface Clause {

@@ -1,5 +1,5 @@
-/** Rules 5 and 6: who reads a place. */
-import { at, joined, member, type Rule, reads, ruleNumbers } from './clause.ts';
+/** Rules 5, 6 and 28: who reads a place. */
+import { at, has, joined, member, type Rule, reads, ruleNumbers } from './clause.ts';
 
 /** 5 reads(C,Pl) :- reader(P,Pl), P in C. */
 export const readerReadsPlace: Rule = (world) =>
@@ -8,6 +8,15 @@ export const readerReadsPlace: Rule = (world) =>
     head: reads(reader.place),
     body: [member(reader.party)],
     facts: [reader],
+  }));
+
+/** 28 reads(C,Pl) :- opens(X,Pl), has(C,X). */
+export const credentialReadsPlace: Rule = (world) =>
+  world.each('opens').map((opens) => ({
+    rule: ruleNumbers.credentialReadsPlace,
+    head: reads(opens.place),
+    body: [has(opens.secret)],
+    facts: [opens],
   }));
 
 /** 6 reads(C,Pl) :- place(Pl,_,H,_), (at(C,H) or provider(P,H), P in C). A sealed memory does not seal a disk. */

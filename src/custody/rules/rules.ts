@@ -17,7 +17,7 @@ import {
 } from './inside.ts';
 import { controlsNextStart, nextStartRevealsMemory } from './next.ts';
 import { orderDisclosedContent, processSeesPlaintext } from './pass.ts';
-import { hostReadsPlace, readerReadsPlace } from './reads.ts';
+import { credentialReadsPlace, hostReadsPlace, readerReadsPlace } from './reads.ts';
 import { unknownPartyHasMaterial } from './unknown.ts';
 import { approvalAllowsUse, credentialAllowsUse, materialAllowsUse, processAllowsUse } from './use.ts';
 
@@ -29,6 +29,7 @@ const now = [
     accountControlsProcess,
     readerReadsPlace,
     hostReadsPlace,
+    credentialReadsPlace,
     keeperHasSecret,
     memoryRevealsSecret,
     clearCopyRevealsSecret,

@@ -1,8 +1,8 @@
 /** Supplies the custody report with facts about this server's machine and backups. */
 
-import { readFile, stat } from 'node:fs/promises';
+import { readdir, readFile, stat } from 'node:fs/promises';
 import { hostname } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { type BackupRecord, listBackups } from '../../backup/record.ts';
 import { isLoopback } from '../../core/loopback.ts';
 import { processUser } from '../../core/process-user.ts';
@@ -24,18 +24,31 @@ export async function machineOf(
   { data, seal, endpoint }: Pick<ServerFacts, 'data' | 'seal' | 'endpoint'>,
   listenHost: string,
 ): Promise<Machine> {
-  const [state, accessKeysInFolder] = await Promise.all([
-    seal({ call: 'describe' }),
-    accessKeysIn(join(data, 'credentials')),
-  ]);
+  const [state, names] = await Promise.all([seal({ call: 'describe' }), readdir(data)]);
+  const filesCalled = (start: string) =>
+    names.flatMap((name) => (name.startsWith(start) ? join(data, name) : []));
+  const accessKeys = await Promise.all(filesCalled('credentials').map(accessKeysIn));
   return {
     host: hostname(),
     user: processUser(),
     endpoint: endpoint(),
     listensBeyondHost: !isLoopback(listenHost),
-    seal: await weakestSlot(state, data),
-    accessKeysInFolder,
+    seal: withStrayCopies(await weakestSlot(state, data), state, filesCalled('seal')),
+    accessKeysInFolder: accessKeys.flat(),
   };
+}
+
+/** A file that the seal does not know of, such as one that was copied instead of moved, counts as a seal in clear. */
+function withStrayCopies(seal: Machine['seal'], state: SealState, files: readonly string[]): Machine['seal'] {
+  const known = [state, ...otherSeals(state)].flatMap(({ Path }) => [Path, `${Path}.new`]);
+  const stray = files.filter((path) => !known.includes(path) && basename(path) !== 'seal-pin-refused');
+  if (stray.length === 0) return seal;
+  const { needsQuorum: _, ...rest } = seal;
+  const remove = `Remove the copy of the seal from the data folder: ${stray.map((path) => basename(path)).join(', ')}.`;
+  // Removing the copy is not enough while the seal itself opens from the disk.
+  const isEnough = !seal.onDataDisk || seal.leftoverSteps !== undefined;
+  const steps = isEnough && { leftoverSteps: [remove, ...(seal.leftoverSteps ?? [])] };
+  return { ...rest, isThere: true, inDataFolder: true, onDataDisk: true, ...steps };
 }
 
 /** A program or a PIN may be anywhere, so its slot counts as a file slot unless it is declared off the disk. */
@@ -74,7 +87,7 @@ function leftoverSteps(state: SealState): readonly string[] {
 }
 
 /** Returns the device number of a path, or undefined if the path cannot be accessed. */
-const diskOf = (path: string): Promise<number | undefined> =>
+export const diskOf = (path: string): Promise<number | undefined> =>
   stat(path).then(
     ({ dev }) => dev,
     () => undefined,

@@ -29,6 +29,7 @@ import { s3Service } from '../../services/s3/index.ts';
 import type { StartContext } from '../../settings/start-context.ts';
 import type { ServerFacts } from '../parts.ts';
 import { copiedHsmBackups, knownBackups, machineOf } from './machine.ts';
+import { settingSecrets } from './setting-files.ts';
 
 interface CustodyStart extends Pick<StartContext, 'settings' | 'clock'> {
   readonly rows: Rows;
@@ -58,6 +59,7 @@ async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<Serv
   const { s3 } = await host.use(s3Service);
   const now = () => clock.now();
   const machine = async () => ({
+    settingSecrets: await settingSecrets(settings),
     volumeMachines: await volumeMachines(rows),
     ...(await withNodes(await machineOf(server, listen.host), rows, domain.inForce.sealGeneration, isNode)),
   });

@@ -132,6 +132,18 @@ export function entityCallers(entity: User | Role): CallerSet {
   };
 }
 
+/** The federated users that a user creates. They have at most its policies, under any name that it chooses. */
+export const federatedCallers = ({ account, id }: User): CallerSet => ({
+  principal: { account, isRoot: false, names: [], source: [principalName('AWS', id)] },
+  mayBeNamed: (name) => isFederatedName(name) && name.startsWith(`AWS:${account}:`),
+  keys: fixed({ ...ofAccount(account), 'aws:principaltype': ['FederatedUser'], 'aws:username': undefined }),
+  arnPrefixes: [`arn:aws:sts::${account}:federated-user/`],
+});
+
+/** Whether a result of `principalName` could name a federated user, by its ARN or its id, `ACCOUNT:NAME`. */
+export const isFederatedName = (name: string): boolean =>
+  /^AWS:[0-9]{12}:(?:federated-user\/|(?!root$)[^/]*$)/.test(name);
+
 /** Loads the identity policies and the boundary of a user or role, as the authorizer does. */
 export const permissionsOf = async (
   entity: User | Role,

@@ -4,8 +4,7 @@ import type { Effects } from '../../platform/service/effects.ts';
 export const effects = {
   AssumeRole: 'becomes',
   AssumeRoleWithWebIdentity: 'becomes',
-
-  GetFederationToken: 'account',
+  GetFederationToken: 'becomes',
 
   DecodeAuthorizationMessage: 'none',
   GetAccessKeyInfo: 'none',

@@ -1,0 +1,155 @@
+/**
+ * Finds who may have received a subject's data in the past. A read concerns what existed at the time, so it does not
+ * count for objects that were written later.
+ */
+
+import { MAX_SESSION_MS, poolTopic, UNKNOWN_HOLDER } from '../../platform/audit/views/deliveries.ts';
+import { UNKNOWN_POOL } from '../../services/ec2/index.ts';
+import { bucketArn } from '../../services/s3/index.ts';
+import { ASK_OPERATOR, type Doubt, NEW_DATA } from '../doubts.ts';
+import { originOf } from './issued.ts';
+import type { KeyHistory } from './key-history.ts';
+import { ANYBODY, KEPT_BY_PROVIDER, sseS3Name, XKS_PROVIDER } from './names.ts';
+import type { People } from './people.ts';
+import type { Question } from './question.ts';
+import type { Reach } from './reach.ts';
+import type { Credentials, KnownBackup, Sources } from './sources.ts';
+import type { XksProxies } from './xks-proxies.ts';
+
+export interface RecipientParts {
+  readonly sources: Sources;
+  readonly reach: Reach;
+  readonly proxies: XksProxies;
+  readonly people: People;
+  readonly backups: readonly KnownBackup[];
+  readonly credentials: readonly Credentials[];
+  readonly hasLostDeclarations: boolean;
+}
+
+const LATER_OBJECTS = 'Ask about an object that was written after that read, or delete the older ones.';
+
+/** Returns the origins that may have received the subject's plaintext or data keys. `others` have access now. */
+export async function findRecipients(
+  parts: RecipientParts,
+  question: Question,
+  keys: readonly KeyHistory[],
+  others: ReadonlySet<string>,
+): Promise<readonly (Doubt & { readonly origin: string })[]> {
+  const { sources, reach } = parts;
+  const { bucketKeys = [], earlierBuckets = [], caller, disk, copiedToPool, contentSince = 0 } = question;
+  const pools = disk ? [disk, ...disk.earlier] : [];
+  const formerOwners = pools.flatMap(({ account }) => (account === disk?.account ? [] : account));
+  const unknownUntil = lastGap(parts, new Set([...keys.map(({ account }) => account), ...others]));
+  // A tenant must not learn who read a bucket that may be another account's.
+  const traced = earlierBuckets.flatMap(({ name, created, isVisible }) =>
+    name && (isVisible || sources.viewer === undefined) ? { arn: bucketArn(name), created } : [],
+  );
+  const topics = [
+    ...traced,
+    ...(copiedToPool ? [{ arn: poolTopic(copiedToPool), created: 0 }] : []),
+    ...pools.map(({ pool }) => ({
+      arn: poolTopic(pool),
+      created: disk?.earlier.length === 0 ? disk.created : 0,
+    })),
+    ...keys.flatMap(({ name, nameInFacts: arn, record }) =>
+      name ? { arn, created: Math.max(record?.created ?? 0, contentSince) } : [],
+    ),
+    ...bucketKeys.map(({ bucket }) => ({
+      arn: bucketArn(bucket.id),
+      created: Math.max(bucket.value.created, contentSince),
+    })),
+  ];
+  const origins = new Set<string>();
+  for (const { arn, created } of topics) {
+    if (created <= unknownUntil) origins.add(UNKNOWN_HOLDER);
+    for (const whole of await sources.deliveries(arn)) {
+      // A new data key opens nothing that the server has stored, so there only reads count.
+      const onlyReads = 'object' in question.subject && whole.holder !== UNKNOWN_HOLDER;
+      const last = onlyReads ? whole.lastRead || -1 : whole.last;
+      const delivery = { ...whole, first: Math.max(whole.first, created), last };
+      // Data that S3 decrypts for a caller is on record for the bucket that it came from.
+      if (delivery.last < created || (delivery.of === 'service' && bucketKeys.length > 0)) continue;
+      // The readers of a volume are on record for its pool, and count here only if the subject is the key.
+      if (delivery.of === 'volume' && !('key' in question.subject)) continue;
+      for (const holder of reach.issued.holdersOf(delivery))
+        origins.add(holder === caller?.holder ? caller.origin : originOf(holder));
+    }
+  }
+  const byProxy = await proxyHolders(parts, question, keys, origins.has(UNKNOWN_HOLDER));
+  const doubt = (all: readonly string[], because: string, settle = NEW_DATA) =>
+    all.map((origin) => ({ origin, because, settle }));
+  // Anonymous callers can read only under SSE-S3.
+  const anonymous = keys.some(({ nameInFacts, account }) => nameInFacts === sseS3Name(account))
+    ? [ANYBODY]
+    : [];
+  const unrecorded = origins.delete(UNKNOWN_HOLDER)
+    ? [...reach.registered, ...anonymous, ...(caller ? [caller.origin] : [])]
+    : [];
+  return [
+    ...doubt(
+      [...origins],
+      'has received plaintext or a data key, and may have kept it',
+      bucketKeys.length > 0 ? LATER_OBJECTS : NEW_DATA,
+    ),
+    ...doubt(byProxy.provider, KEPT_BY_PROVIDER),
+    ...doubt(byProxy.creators, 'has created a credential of an XKS proxy of the key, and may have kept it'),
+    ...doubt(formerOwners, 'has owned a snapshot that it was made from'),
+    ...doubt(
+      (sources.viewer && formerOwners.length > 0) || pools.some(({ pool }) => pool === UNKNOWN_POOL)
+        ? [ANYBODY]
+        : [],
+      'may have read it in a snapshot that this report cannot trace',
+      sources.viewer ? ASK_OPERATOR : NEW_DATA,
+    ),
+    ...doubt(unrecorded, 'may have read it at a time that the journal no longer covers'),
+    ...doubt(
+      traced.length < earlierBuckets.length ? [ANYBODY] : [],
+      'may have read it in a bucket or under a key that this report cannot trace',
+      sources.viewer ? ASK_OPERATOR : NEW_DATA,
+    ),
+    ...doubt(
+      sources.isDevFolder() && !sources.checksNoSignatures() ? [ANYBODY] : [],
+      'may have taken data or credentials while the server ran with --dev',
+      'Keep real data on a server whose data folder has never been used with --dev.',
+    ),
+    ...doubt(
+      parts.hasLostDeclarations ? [ANYBODY] : [],
+      'may have had access to the server or its seal at a time whose declarations are lost',
+      'Have the operator find the lost rows with lockholm rows check, and restore them from a backup.',
+    ),
+  ];
+}
+
+/** Returns the origins that have had the keys used through a proxy, or its credentials. */
+async function proxyHolders(
+  parts: RecipientParts,
+  { subject, caller }: Question,
+  keys: readonly KeyHistory[],
+  hasGap: boolean,
+) {
+  const { sources, reach, people, proxies } = parts;
+  const [provider, creators] = [new Set<string>(), new Set<string>()];
+  for (const { nameInFacts, account } of 'key' in subject ? keys : []) {
+    const found = await proxies.history(sources, nameInFacts);
+    const mayHaveCalled = hasGap && (proxies.isIn(account) || people.isDeclared(XKS_PROVIDER));
+    if (found.uses.length > 0 || mayHaveCalled) provider.add(XKS_PROVIDER);
+    for (const holder of found.creators.flatMap((delivery) => [...reach.issued.holdersOf(delivery)]))
+      creators.add(
+        holder === caller?.holder ? caller.origin : holder === UNKNOWN_HOLDER ? ANYBODY : originOf(holder),
+      );
+  }
+  return { provider: [...provider], creators: [...creators] };
+}
+
+/** Returns the last time at which the journal cannot say who acted as one of these accounts, or -1. */
+function lastGap(parts: RecipientParts, accounts: ReadonlySet<string>): number {
+  const { reach, backups, credentials } = parts;
+  const gap = reach.issued.unknownUntil;
+  // Credentials that were issued during a gap outlast it.
+  if (credentials.some(({ account, created }) => created <= gap && accounts.has(account))) return Infinity;
+  // A rollback loses the later entries, but also ends the credentials of that time.
+  const rollbacks = backups.flatMap(({ kind, completed = Infinity }) =>
+    kind === 'unknown' ? completed : [],
+  );
+  return Math.max(gap < 0 ? gap : gap + MAX_SESSION_MS, ...rollbacks);
+}
