@@ -1,0 +1,199 @@
+/**
+ * Draws set-ups: where the seal, the credentials and the backups are, where the key is, and who is under which law. Each
+ * party then acts with just what it has. No read may follow a "No" or an "Only through". LOCKHOLM_FUZZ multiplies the
+ * number of set-ups.
+ */
+import assert from 'node:assert/strict';
+import { copyFile, mkdir, mkdtemp, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { KMSClient } from '@aws-sdk/client-kms';
+import { initBucketRepository } from '../../src/backup/repository/bucket.ts';
+import { initRepository } from '../../src/backup/repository/folder.ts';
+import { callOperator } from '../../src/cli/operator-client.ts';
+import { isSafe } from '../../src/core/levels.ts';
+import { createSealFile } from '../../src/engine/seal/file.ts';
+import { BucketClient } from '../../src/platform/bucket/client.ts';
+import { readCredentials } from '../clients/environment.ts';
+import { anyCaller, succeeded } from '../support/any-service.ts';
+import { bucketFlags, startLockholmStore } from '../support/buckets.ts';
+import { HsmUser, waitFor } from '../support/cloudhsm.ts';
+import { startHsmMachine, withHsmsAt } from '../support/hsm-machine.ts';
+import { rounds, seeded } from '../support/random.ts';
+import { startProcess } from '../support/server.ts';
+import { keyInStore, storeReaches } from './key-in-store.ts';
+import { Attacker, type Loot } from './loot.ts';
+
+/** The second disk of the server's machine. Where it is on the same file system, it is part of the first. */
+const SECOND_DISK = (await stat('/dev/shm').catch(() => undefined)) ? '/dev/shm' : tmpdir();
+const hasTwoDisks = (await stat(SECOND_DISK)).dev !== (await stat(tmpdir())).dev;
+
+const store = await startLockholmStore();
+after(() => store.stop());
+
+const { pick } = seeded('set-ups');
+/** How a declaration may spell each country, and the governments whose orders reach it. */
+const countries = [
+  { spellings: ['US', 'us', 'USA', 'United States'], reachedBy: ['US'] },
+  { spellings: ['DE', 'Germany', 'EU', 'Germny'], reachedBy: ['DE', 'EU'] },
+  { spellings: ['CH', 'Switzerland'], reachedBy: ['CH'] },
+] as const;
+
+function drawLaw() {
+  const { spellings, reachedBy } = pick(countries);
+  return { declared: pick([...spellings, ...spellings, undefined]), reachedBy: reachedBy as readonly string[] };
+}
+
+const draw = () => ({
+  seal: pick(['data folder', 'first disk', 'second disk', 'second disk', 'copied to the second disk'] as const),
+  credentials: pick(['data folder', 'renamed', 'taken away', 'taken away'] as const),
+  backup: pick(['none', 'first disk', 'second disk', 'bucket'] as const),
+  bucketCredentials: pick(['first disk', 'second disk'] as const),
+  key: pick(['KMS', 'KMS', 'HSMs here', 'own HSMs', 'own HSMs, disconnected'] as const),
+  machine: pick(['own', 'rented', 'rented, undeclared'] as const),
+  isSelfHosted: pick([true, false]),
+  laws: { operator: drawLaw(), Acme: drawLaw(), Vault: drawLaw() },
+});
+type SetUp = ReturnType<typeof draw>;
+
+/** These have had false answers, so every run has them. */
+const fixed: readonly Partial<SetUp>[] = [
+  { seal: 'copied to the second disk', credentials: 'taken away', key: 'KMS' },
+  { seal: 'second disk', credentials: 'taken away', backup: 'bucket', bucketCredentials: 'first disk', key: 'KMS' },
+  { key: 'own HSMs, disconnected' },
+];
+
+function declarationsOf({ laws, machine, isSelfHosted, key, backup }: SetUp) {
+  const company = (party: string, kind: string) => ({ fact: 'party', party, kind, owner: party });
+  const named = ['operator', ...(machine === 'rented' ? ['Acme'] : []), ...(backup === 'bucket' ? ['Vault'] : [])];
+  return [
+    ...(isSelfHosted ? [{ fact: 'selfhosted', account: '000000000000' }] : []),
+    ...(machine === 'own' ? [{ fact: 'provider', party: 'root', host: 'this' }] : []),
+    ...(machine === 'rented' ? [company('Acme', 'host-provider'), { fact: 'provider', party: 'Acme', host: 'this' }] : []),
+    ...(backup === 'bucket' ? [company('Vault', 'backup-provider')] : []),
+    ...(key.startsWith('own') ? [{ fact: 'root', party: 'tenant', host: 'localhost' }] : []),
+    ...Object.entries(laws).flatMap(([party, { declared }]) =>
+      declared && named.includes(party) ? { fact: 'law', party, law: declared } : [],
+    ),
+  ].map((fact) => ({ ...fact, 'declared-by': 'A', 'declared-at': '2026-11-24' }));
+}
+
+async function arrange(setUp: SetUp, closing: AsyncDisposableStack) {
+  const [base, second] = [await mkdtemp(join(tmpdir(), 'lockholm-')), await mkdtemp(join(SECOND_DISK, 'lockholm-'))];
+  for (const folder of [base, second]) closing.defer(() => rm(folder, { recursive: true, force: true }));
+  const [first, home] = [join(base, 'disk'), join(base, 'home')];
+  const data = join(first, 'data');
+  for (const folder of [first, home]) await mkdir(folder);
+  const on = (disk: string, name: string) => join(disk === 'first disk' ? first : second, name);
+  await writeFile(join(first, 'lockholm.yaml'), JSON.stringify({ facts: declarationsOf(setUp) }));
+  const args = ['--config', join(first, 'lockholm.yaml')];
+  if (setUp.seal !== 'data folder') {
+    createSealFile(on(setUp.seal, 'seal'));
+    args.push('--seal', on(setUp.seal, 'seal'));
+  }
+  const bucket = setUp.backup === 'bucket' ? store.newPrefix() : undefined;
+  const backups = setUp.backup.endsWith('disk') ? [on(setUp.backup, 'backup')] : [];
+  if (bucket) {
+    const credentials = on(setUp.bucketCredentials, 'bucket-credentials');
+    await copyFile(bucket.credentials ?? '', credentials);
+    await initBucketRepository(closing.adopt(new BucketClient(bucket), (client) => client.close()), 'repository');
+    args.push('--backup', bucket.url, ...bucketFlags('backup', { ...bucket, credentials }));
+  }
+  for (const folder of backups) {
+    await initRepository(folder, 'repository');
+    args.push('--backup', folder);
+  }
+  if (setUp.key.startsWith('own')) {
+    const machine = await startHsmMachine(join(home, 'hsms'));
+    closing.defer(async () => void (await machine.stop()));
+    args.push(...withHsmsAt(machine));
+  }
+  const started = await startProcess({ data, args });
+  closing.defer(async () => void (await started.stop()));
+  const server = { ...started, credentialsFile: join(home, 'credentials') };
+  await copyFile(started.credentialsFile, server.credentialsFile);
+  if (setUp.credentials === 'taken away') await rm(started.credentialsFile);
+  if (setUp.credentials === 'renamed') await rename(started.credentialsFile, join(data, 'credentials.old'));
+  if (setUp.seal === 'copied to the second disk') await copyFile(join(second, 'seal'), join(data, 'seal'));
+  const disk = hasTwoDisks ? [first] : [first, second];
+  return { server, bucket, scratch: home, disk, backups, machine: [first, second] };
+}
+type World = Awaited<ReturnType<typeof arrange>>;
+
+async function encrypt({ key, backup }: SetUp, { server }: World, closing: AsyncDisposableStack) {
+  const call = async (name: string, input = {}) => JSON.parse(succeeded(await anyCaller(server)(`kms:${name}`, input)) || '{}');
+  const credentials = readCredentials(server.credentialsFile);
+  const kms = closing.adopt(new KMSClient({ endpoint: server.endpoint, region: 'us-east-1', credentials }), (each) => each.destroy());
+  const inStore = async () => {
+    const user = closing.adopt(new HsmUser(server), (each) => each.close());
+    const { id, hsm } = await user.active();
+    await user.join(id, hsm);
+    return keyInStore({ kms }, user, id, hsm);
+  };
+  const { arn, store: keyStore } = key === 'KMS' ? { arn: (await call('CreateKey')).KeyMetadata.Arn, store: undefined } : await inStore();
+  const { CiphertextBlob } = await call('Encrypt', { KeyId: arn, Plaintext: 'eA==' });
+  if (keyStore && key.endsWith('disconnected')) {
+    await call('DisconnectCustomKeyStore', { CustomKeyStoreId: keyStore });
+    await storeReaches({ kms }, keyStore, 'DISCONNECTED');
+  }
+  const isSaved = async () => (await callOperator(server.data, 'GetStatus', {})).Backup.IncompletePoints === 0;
+  if (backup !== 'none') await waitFor('a complete backup', async () => ((await isSaved()) ? true : undefined));
+  return { arn, CiphertextBlob, keyStore };
+}
+
+/** Returns what each party really has, without a look at the report. */
+function partiesOf({ laws, machine, isSelfHosted, backup }: SetUp, world: World): ReadonlyMap<string, Loot> {
+  const inside = { folders: world.machine, hasSocket: true };
+  const suppliers = [
+    ...(isSelfHosted ? [] : [{ loot: inside, ...laws.operator }]),
+    ...(machine === 'own' ? [] : [{ loot: inside, ...laws.Acme }]),
+    ...(backup === 'bucket' ? [{ loot: { folders: [], hasBucket: true }, ...laws.Vault }] : []),
+  ];
+  const together = (all: readonly { readonly loot: Loot }[]): Loot => ({
+    folders: [...new Set(all.flatMap(({ loot }) => loot.folders))],
+    hasSocket: all.some(({ loot }) => loot.hasSocket),
+    hasBucket: all.some(({ loot }) => loot.hasBucket),
+  });
+  return new Map<string, Loot>([
+    ...(suppliers.length > 0 ? [['the provider', together(suppliers)] as const] : []),
+    ...['US', 'DE', 'EU', 'CH'].map(
+      (law) => [`${law} government`, together(suppliers.filter(({ reachedBy }) => reachedBy.includes(law)))] as const,
+    ),
+    ['intruder', inside],
+    ['thief', { folders: [...world.disk, ...world.backups], hasBucket: true }],
+    ['thief-of-disk', { folders: world.disk }],
+    ['thief-of-backup', { folders: world.backups, hasBucket: true }],
+    ...(backup === 'bucket' ? [['Vault', { folders: [], hasBucket: true }] as const] : []),
+  ]);
+}
+
+const counts = { reads: 0, failures: 0, foreseen: 0 };
+const ways = new Set<string>();
+
+for (let round = 0; round < rounds(5); round++) {
+  const setUp = { ...draw(), ...fixed[round] };
+  test(`set-up ${round}: no party reads after a "No" or an "Only through"`, async () => {
+    await using closing = new AsyncDisposableStack();
+    const world = await arrange(setUp, closing);
+    const { arn, ...secret } = await encrypt(setUp, world, closing);
+    // All questions come first, because the attempts change the server.
+    const asked = await Array.fromAsync(partiesOf(setUp, world), async ([Who, loot]) => {
+      const { Level } = await callOperator(world.server.data, 'AskCustody', { Who, Subject: arn });
+      return { Who, loot, Level };
+    });
+    const attacker = new Attacker({ ...world, ...secret });
+    for (const { Who, loot, Level } of asked) {
+      const way = await attacker.read(loot);
+      assert.ok(!way || !isSafe(Level), `${Who} got "${Level}", but read it with ${way}: ${JSON.stringify(setUp)}`);
+      counts[way ? 'reads' : 'failures']++;
+      if (isSafe(Level)) counts.foreseen++;
+      if (way) ways.add(way);
+    }
+  });
+}
+
+test('the set-ups had both reads and failures that the report foresaw', (t) => {
+  t.diagnostic(`${JSON.stringify(counts)}; read with ${[...ways].join(', ')}`);
+  assert.ok(counts.reads >= 10 && counts.foreseen >= 10 && ways.size >= 2, JSON.stringify(counts));
+});
