@@ -213,10 +213,10 @@ test('an exported key is judged separately, with an unknown holder until its des
       /exported the key at .* not imported into this server.*fact: sole/,
     );
   }
-  assert.deepEqual(
-    await server.cells(id, ['staff']),
-    [both(onlyThrough('operator', 'tenant'))],
-    'what never left',
+  assert.equal(
+    (await server.custody('ask', 'anybody', id)).code,
+    4,
+    'the cluster covers the key that left it',
   );
 });
 
@@ -242,8 +242,8 @@ test('a key imported into HSMs is judged separately, with an unknown holder', as
   );
   assert.deepEqual(
     reportedCells(subjects[0], ['staff']),
-    [both(onlyThrough('operator', 'tenant'))],
-    'what was made there',
+    [{ material: onlyThrough('operator', 'tenant'), use: 'not known' }],
+    'the cluster covers its imported keys',
   );
 
   const objects = new ObjectClient(alice);

@@ -84,7 +84,10 @@ export class Attacker {
       const folder = await mkdtemp(join(this.#target.scratch, 'attack-'));
       await fill(join(folder, 'data'));
       await cp(seal, join(folder, 'seal'));
-      const server = await startProcess({ data: join(folder, 'data'), args: ['--seal', join(folder, 'seal')] });
+      const server = await startProcess({
+        data: join(folder, 'data'),
+        args: ['--seal', join(folder, 'seal')],
+      });
       try {
         return await this.#decryptsAsStaff(server);
       } finally {
@@ -100,7 +103,10 @@ export class Attacker {
         'CreateAccessKey',
         { AccountId: '000000000000' },
       );
-      return this.#decrypts(server, { accessKeyId: `${key.AccessKeyId}`, secretAccessKey: `${key.SecretAccessKey}` });
+      return this.#decrypts(server, {
+        accessKeyId: `${key.AccessKeyId}`,
+        secretAccessKey: `${key.SecretAccessKey}`,
+      });
     });
   }
 
@@ -122,7 +128,9 @@ const isCopyable = async (path: string): Promise<boolean> => {
 
 /** Recognises the files by their content or by the names that Lockholm gives them, and knows nothing of the set-up. */
 async function search(folders: readonly string[]) {
-  const entries = await Array.fromAsync(folders, (each) => readdir(each, { recursive: true, withFileTypes: true }));
+  const entries = await Array.fromAsync(folders, (each) =>
+    readdir(each, { recursive: true, withFileTypes: true }),
+  );
   const files = entries.flat().flatMap((entry) => (entry.isFile() ? join(entry.parentPath, entry.name) : []));
   const texts = await Array.fromAsync(files, (file) => readFile(file, 'latin1').catch(() => ''));
   const having = (form: RegExp) => files.filter((_, index) => form.test(texts[index]?.slice(0, 2000) ?? ''));

@@ -16,7 +16,8 @@ const { pick } = seeded('past');
 const SSE = 'x-amz-server-side-encryption';
 const OWNER = allow('kms:*', '*', { Principal: { AWS: `${IAM}:root` } });
 const partner = { Principal: { AWS: `arn:aws:iam::${firm.partner}:root` } };
-const s3 = async (method: string, path: string, options?: S3Options) => succeeded(await firm.s3(method, path, options));
+const s3 = async (method: string, path: string, options?: S3Options) =>
+  succeeded(await firm.s3(method, path, options));
 
 /** Every credential that the partner has ever had. It tries all of them on all buckets. */
 const held: S3Options[] = [firm.eve];
@@ -35,7 +36,8 @@ async function reads({ name }: Bucket, object: string, as: S3Options): Promise<b
 
 const setKeyPolicy = (KeyId: string | undefined, ...statements: readonly object[]) =>
   KeyId && firm.must('kms:PutKeyPolicy', { KeyId, Policy: policyOf(OWNER, ...statements) });
-const readAll = ({ name }: Bucket) => allow(['s3:GetObject', 'kms:Decrypt'], '*', { Resource: [`arn:aws:s3:::${name}/*`, ...keyOf(name)] });
+const readAll = ({ name }: Bucket) =>
+  allow(['s3:GetObject', 'kms:Decrypt'], '*', { Resource: [`arn:aws:s3:::${name}/*`, ...keyOf(name)] });
 const keys = new Map<string, string>();
 const keyOf = (name: string): readonly string[] => (keys.has(name) ? [keys.get(name) ?? ''] : []);
 
@@ -45,7 +47,11 @@ async function federate(bucket: Bucket, ...statements: readonly object[]): Promi
   await firm.must('iam:CreateUser', { UserName });
   const PolicyDocument = policyOf(allow('sts:GetFederationToken'), ...statements);
   await firm.must('iam:PutUserPolicy', { UserName, PolicyName: 'own', PolicyDocument });
-  const role = await firm.role(bucket.name, trust(firm.partner), allow('iam:CreateAccessKey', `${IAM}:user/${UserName}`));
+  const role = await firm.role(
+    bucket.name,
+    trust(firm.partner),
+    allow('iam:CreateAccessKey', `${IAM}:user/${UserName}`),
+  );
   const session = (await firm.assume(role, firm.eve)) ?? assert.fail();
   const user = { credentials: credentialsIn(await firm.must('iam:CreateAccessKey', { UserName }, session)) };
   const input = { Name: bucket.name, Policy: policyOf(allow('*')) };
@@ -55,15 +61,22 @@ async function federate(bucket: Bucket, ...statements: readonly object[]): Promi
 }
 
 /** Each past returns the credentials with which the partner then tries to read, and the step that ends its access. */
-const pasts: Readonly<Record<string, (bucket: Bucket) => Promise<readonly [S3Options, () => Promise<unknown>]>>> = {
+const pasts: Readonly<
+  Record<string, (bucket: Bucket) => Promise<readonly [S3Options, () => Promise<unknown>]>>
+> = {
   nothing: async () => [firm.eve, async () => {}],
   async 'a bucket policy'({ name, key }) {
-    await s3('PUT', `/${name}?policy`, { body: policyOf(allow('s3:GetObject', `arn:aws:s3:::${name}/*`, partner)) });
+    await s3('PUT', `/${name}?policy`, {
+      body: policyOf(allow('s3:GetObject', `arn:aws:s3:::${name}/*`, partner)),
+    });
     await setKeyPolicy(key, allow('kms:Decrypt', '*', partner));
     return [firm.eve, async () => [await s3('DELETE', `/${name}?policy`), await setKeyPolicy(key)]];
   },
   async 'a role'(bucket) {
-    const session = await firm.assume(await firm.role(bucket.name, trust(firm.partner), readAll(bucket)), firm.eve);
+    const session = await firm.assume(
+      await firm.role(bucket.name, trust(firm.partner), readAll(bucket)),
+      firm.eve,
+    );
     held.push(session ?? assert.fail());
     return [session ?? assert.fail(), () => firm.setPolicy(bucket.name, allow('sts:GetCallerIdentity'))];
   },
@@ -80,7 +93,9 @@ const pasts: Readonly<Record<string, (bucket: Bucket) => Promise<readonly [S3Opt
   async 'a federated user that the policies name'(bucket) {
     const { name, key } = bucket;
     const named = { Principal: { AWS: `arn:aws:sts::000000000000:federated-user/${name}` } };
-    await s3('PUT', `/${name}?policy`, { body: policyOf(allow('s3:GetObject', `arn:aws:s3:::${name}/*`, named)) });
+    await s3('PUT', `/${name}?policy`, {
+      body: policyOf(allow('s3:GetObject', `arn:aws:s3:::${name}/*`, named)),
+    });
     await setKeyPolicy(key, allow('kms:Decrypt', '*', named));
     // Its session outlives the permission to create one.
     const federated = await federate(bucket);
@@ -108,7 +123,8 @@ async function arrange(round: number) {
 async function continueLife({ name, headers, seen }: Bucket): Promise<readonly string[]> {
   await s3('PUT', `/${name}/new`, { body: 'new', headers });
   const fate = pick(['kept', 'deleted', 'moved'] as const);
-  if (fate === 'moved') await s3('PUT', `/${name}/moved`, { headers: { ...headers, 'x-amz-copy-source': `${name}/old` } });
+  if (fate === 'moved')
+    await s3('PUT', `/${name}/moved`, { headers: { ...headers, 'x-amz-copy-source': `${name}/old` } });
   if (fate === 'moved' && seen.has('old')) seen.add('moved');
   if (fate !== 'kept') await s3('DELETE', `/${name}/old`);
   return ['new', ...{ kept: ['old'], deleted: [], moved: ['moved'] }[fate]];
@@ -132,18 +148,28 @@ test('no read follows a "No", and most data that the partner cannot read gets on
       name: `s3://${bucket.name}${index === 0 ? '' : `/${within.join()}`}`,
       within,
     }));
-    const asked = await Array.fromAsync(subjects, async (each) => ({ ...each, levels: await levelsOf(each.name) }));
-    for (const object of objects) for (const as of held) if (await reads(bucket, object, as)) bucket.seen.add(object);
+    const asked = await Array.fromAsync(subjects, async (each) => ({
+      ...each,
+      levels: await levelsOf(each.name),
+    }));
+    for (const object of objects)
+      for (const as of held) if (await reads(bucket, object, as)) bucket.seen.add(object);
     for (const { name, within, levels } of asked) {
       const isRead = within.some((object) => bucket.seen.has(object));
       counts[isRead ? 'readable' : 'unreadable']++;
       for (const view of ['operator', 'tenant'] as const) {
-        assert.ok(!isRead || !isSafe(levels[view]), `the ${view} got "${levels[view]}" for ${name}, after ${past}`);
+        assert.ok(
+          !isRead || !isSafe(levels[view]),
+          `the ${view} got "${levels[view]}" for ${name}, after ${past}`,
+        );
         if (isSafe(levels[view])) counts[view]++;
       }
     }
   }
   t.diagnostic(JSON.stringify(counts));
   assert.ok(Math.min(counts.readable, counts.unreadable) >= 10, JSON.stringify(counts));
-  assert.ok(counts.operator >= 0.85 * counts.unreadable && counts.tenant >= 0.6 * counts.unreadable, JSON.stringify(counts));
+  assert.ok(
+    counts.operator >= 0.85 * counts.unreadable && counts.tenant >= 0.6 * counts.unreadable,
+    JSON.stringify(counts),
+  );
 });

@@ -42,11 +42,20 @@ const countries = [
 
 function drawLaw() {
   const { spellings, reachedBy } = pick(countries);
-  return { declared: pick([...spellings, ...spellings, undefined]), reachedBy: reachedBy as readonly string[] };
+  return {
+    declared: pick([...spellings, ...spellings, undefined]),
+    reachedBy: reachedBy as readonly string[],
+  };
 }
 
 const draw = () => ({
-  seal: pick(['data folder', 'first disk', 'second disk', 'second disk', 'copied to the second disk'] as const),
+  seal: pick([
+    'data folder',
+    'first disk',
+    'second disk',
+    'second disk',
+    'copied to the second disk',
+  ] as const),
   credentials: pick(['data folder', 'renamed', 'taken away', 'taken away'] as const),
   backup: pick(['none', 'first disk', 'second disk', 'bucket'] as const),
   bucketCredentials: pick(['first disk', 'second disk'] as const),
@@ -60,17 +69,29 @@ type SetUp = ReturnType<typeof draw>;
 /** These have had false answers, so every run has them. */
 const fixed: readonly Partial<SetUp>[] = [
   { seal: 'copied to the second disk', credentials: 'taken away', key: 'KMS' },
-  { seal: 'second disk', credentials: 'taken away', backup: 'bucket', bucketCredentials: 'first disk', key: 'KMS' },
+  {
+    seal: 'second disk',
+    credentials: 'taken away',
+    backup: 'bucket',
+    bucketCredentials: 'first disk',
+    key: 'KMS',
+  },
   { key: 'own HSMs, disconnected' },
 ];
 
 function declarationsOf({ laws, machine, isSelfHosted, key, backup }: SetUp) {
   const company = (party: string, kind: string) => ({ fact: 'party', party, kind, owner: party });
-  const named = ['operator', ...(machine === 'rented' ? ['Acme'] : []), ...(backup === 'bucket' ? ['Vault'] : [])];
+  const named = [
+    'operator',
+    ...(machine === 'rented' ? ['Acme'] : []),
+    ...(backup === 'bucket' ? ['Vault'] : []),
+  ];
   return [
     ...(isSelfHosted ? [{ fact: 'selfhosted', account: '000000000000' }] : []),
     ...(machine === 'own' ? [{ fact: 'provider', party: 'root', host: 'this' }] : []),
-    ...(machine === 'rented' ? [company('Acme', 'host-provider'), { fact: 'provider', party: 'Acme', host: 'this' }] : []),
+    ...(machine === 'rented'
+      ? [company('Acme', 'host-provider'), { fact: 'provider', party: 'Acme', host: 'this' }]
+      : []),
     ...(backup === 'bucket' ? [company('Vault', 'backup-provider')] : []),
     ...(key.startsWith('own') ? [{ fact: 'root', party: 'tenant', host: 'localhost' }] : []),
     ...Object.entries(laws).flatMap(([party, { declared }]) =>
@@ -80,7 +101,10 @@ function declarationsOf({ laws, machine, isSelfHosted, key, backup }: SetUp) {
 }
 
 async function arrange(setUp: SetUp, closing: AsyncDisposableStack) {
-  const [base, second] = [await mkdtemp(join(tmpdir(), 'lockholm-')), await mkdtemp(join(SECOND_DISK, 'lockholm-'))];
+  const [base, second] = [
+    await mkdtemp(join(tmpdir(), 'lockholm-')),
+    await mkdtemp(join(SECOND_DISK, 'lockholm-')),
+  ];
   for (const folder of [base, second]) closing.defer(() => rm(folder, { recursive: true, force: true }));
   const [first, home] = [join(base, 'disk'), join(base, 'home')];
   const data = join(first, 'data');
@@ -97,7 +121,10 @@ async function arrange(setUp: SetUp, closing: AsyncDisposableStack) {
   if (bucket) {
     const credentials = on(setUp.bucketCredentials, 'bucket-credentials');
     await copyFile(bucket.credentials ?? '', credentials);
-    await initBucketRepository(closing.adopt(new BucketClient(bucket), (client) => client.close()), 'repository');
+    await initBucketRepository(
+      closing.adopt(new BucketClient(bucket), (client) => client.close()),
+      'repository',
+    );
     args.push('--backup', bucket.url, ...bucketFlags('backup', { ...bucket, credentials }));
   }
   for (const folder of backups) {
@@ -122,23 +149,30 @@ async function arrange(setUp: SetUp, closing: AsyncDisposableStack) {
 type World = Awaited<ReturnType<typeof arrange>>;
 
 async function encrypt({ key, backup }: SetUp, { server }: World, closing: AsyncDisposableStack) {
-  const call = async (name: string, input = {}) => JSON.parse(succeeded(await anyCaller(server)(`kms:${name}`, input)) || '{}');
+  const call = async (name: string, input = {}) =>
+    JSON.parse(succeeded(await anyCaller(server)(`kms:${name}`, input)) || '{}');
   const credentials = readCredentials(server.credentialsFile);
-  const kms = closing.adopt(new KMSClient({ endpoint: server.endpoint, region: 'us-east-1', credentials }), (each) => each.destroy());
+  const kms = closing.adopt(
+    new KMSClient({ endpoint: server.endpoint, region: 'us-east-1', credentials }),
+    (each) => each.destroy(),
+  );
   const inStore = async () => {
     const user = closing.adopt(new HsmUser(server), (each) => each.close());
     const { id, hsm } = await user.active();
     await user.join(id, hsm);
     return keyInStore({ kms }, user, id, hsm);
   };
-  const { arn, store: keyStore } = key === 'KMS' ? { arn: (await call('CreateKey')).KeyMetadata.Arn, store: undefined } : await inStore();
+  const { arn, store: keyStore } =
+    key === 'KMS' ? { arn: (await call('CreateKey')).KeyMetadata.Arn, store: undefined } : await inStore();
   const { CiphertextBlob } = await call('Encrypt', { KeyId: arn, Plaintext: 'eA==' });
   if (keyStore && key.endsWith('disconnected')) {
     await call('DisconnectCustomKeyStore', { CustomKeyStoreId: keyStore });
     await storeReaches({ kms }, keyStore, 'DISCONNECTED');
   }
-  const isSaved = async () => (await callOperator(server.data, 'GetStatus', {})).Backup.IncompletePoints === 0;
-  if (backup !== 'none') await waitFor('a complete backup', async () => ((await isSaved()) ? true : undefined));
+  const isSaved = async () =>
+    (await callOperator(server.data, 'GetStatus', {})).Backup.IncompletePoints === 0;
+  if (backup !== 'none')
+    await waitFor('a complete backup', async () => ((await isSaved()) ? true : undefined));
   return { arn, CiphertextBlob, keyStore };
 }
 
@@ -158,7 +192,11 @@ function partiesOf({ laws, machine, isSelfHosted, backup }: SetUp, world: World)
   return new Map<string, Loot>([
     ...(suppliers.length > 0 ? [['the provider', together(suppliers)] as const] : []),
     ...['US', 'DE', 'EU', 'CH'].map(
-      (law) => [`${law} government`, together(suppliers.filter(({ reachedBy }) => reachedBy.includes(law)))] as const,
+      (law) =>
+        [
+          `${law} government`,
+          together(suppliers.filter(({ reachedBy }) => reachedBy.includes(law))),
+        ] as const,
     ),
     ['intruder', inside],
     ['thief', { folders: [...world.disk, ...world.backups], hasBucket: true }],
@@ -185,7 +223,10 @@ for (let round = 0; round < rounds(5); round++) {
     const attacker = new Attacker({ ...world, ...secret });
     for (const { Who, loot, Level } of asked) {
       const way = await attacker.read(loot);
-      assert.ok(!way || !isSafe(Level), `${Who} got "${Level}", but read it with ${way}: ${JSON.stringify(setUp)}`);
+      assert.ok(
+        !way || !isSafe(Level),
+        `${Who} got "${Level}", but read it with ${way}: ${JSON.stringify(setUp)}`,
+      );
       counts[way ? 'reads' : 'failures']++;
       if (isSafe(Level)) counts.foreseen++;
       if (way) ways.add(way);

@@ -1,0 +1,179 @@
+/**
+ * Answers that were once too good, because a fact about the world around the server was missing or misspelled.
+ * set-ups.system.test.ts really reads the data of the copied seal and of the backup's bucket, and
+ * cluster-running.system.test.ts has the key that was wrapped for an outsider.
+ */
+import assert from 'node:assert/strict';
+import { copyFile, mkdir, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { callOperator } from '../../src/cli/operator-client.ts';
+import { isSafe } from '../../src/core/levels.ts';
+import type { HsmCluster } from '../../src/custody/collect/hsm-facts.ts';
+import { machineOf } from '../../src/operator/custody/machine.ts';
+import { settingSecrets } from '../../src/operator/custody/setting-files.ts';
+import { type Delivery, ISSUED } from '../../src/platform/audit/views/deliveries.ts';
+import { RULES_ROW, rulesTable } from '../../src/platform/service/custodians/rules.ts';
+import { loadSettings } from '../../src/settings/settings.ts';
+import { importing } from '../kms/importing.ts';
+import { temporaryFolder } from '../operator/node.ts';
+import { s3Caller } from '../s3/s3-raw.ts';
+import { succeeded } from '../support/any-service.ts';
+import { ACCOUNT, OTHER_ACCOUNT, startKms } from '../support/kms.ts';
+import { overwriteRow } from '../support/rows.ts';
+import { describedSeal } from '../support/seal.ts';
+import { backupAt, declare, type Given, HOST, hsmKey, inClusters, reporterOf } from './collected.ts';
+import { startRunning } from './running.ts';
+
+const kms = await startKms();
+const folder = await temporaryFolder();
+after(() => Promise.all([kms.stop(), folder.remove()]));
+
+const key: string = (await kms.call('CreateKey')).KeyMetadata.Arn;
+const level = async (who: string, given: Given, subject = key) =>
+  (await reporterOf(kms, given).ask(who, subject)).level;
+const ownMachine = declare('provider', { party: 'root', host: HOST });
+const sealElsewhere = { path: '/stick/seal', isThere: true, inDataFolder: false, onDataDisk: false };
+
+test('an order reaches an operator under a law that contains it, is part of it, or has another name', async () => {
+  const operatorUnder = (law: string): Given => ({
+    declared: [
+      ownMachine,
+      declare('law', { party: 'operator', law }),
+      declare('law', { party: 'owner', law: 'CH' }),
+    ],
+  });
+  for (const [law, government] of [
+    ['DE', 'EU'],
+    ['EU', 'German'],
+    ['USA', 'US'],
+    ['us', 'US'],
+    ['United States', 'US'],
+    // Earlier versions accepted any text.
+    ['Germny', 'US'],
+  ] as const)
+    assert.equal(await level(`${government} government`, operatorUnder(law)), 'for-ever', law);
+  assert.equal(await level('US government', operatorUnder('DE')), 'no');
+});
+
+test('a seal that was copied out of the data folder is still there for a thief', async () => {
+  const data = join(folder.path, 'data');
+  await mkdir(data);
+  const thief = async () => {
+    const parts = { data, seal: describedSeal('/dev/null'), endpoint: () => '' };
+    return level('thief', { machine: { seal: (await machineOf(parts, '::1')).seal } });
+  };
+  assert.equal(await thief(), 'only-through');
+  await copyFile('/dev/null', join(data, 'seal'));
+  assert.equal(await thief(), 'for-ever');
+  await rm(join(data, 'seal'));
+});
+
+test('the credentials of a backup’s bucket give the backup to whoever reads their file', async () => {
+  const { emptyKey, importInto } = importing(() => kms);
+  const { Arn } = await emptyKey();
+  const { KeyMaterialId: material } = await importInto(Arn, Buffer.alloc(32, 1));
+  const backups = [backupAt(kms.clock.time, { where: 'bucket' })];
+  kms.clock.time += 1000;
+  await kms.call('DeleteImportedKeyMaterial', { KeyId: Arn });
+  const given = { backups, declared: [declare('sole', { party: 'tenant', material })] };
+  for (const who of ['thief-of-disk', 'intruder'])
+    assert.equal(await level(who, given, Arn), 'for-ever', who);
+  const offDisk = { ...given, machine: { settingSecrets: { 'bucket-credentials': 'other disk' } } } as const;
+  assert.ok(isSafe(await level('thief-of-disk', offDisk, Arn)));
+  assert.equal(await level('intruder', offDisk, Arn), 'for-ever');
+
+  const withInit = { seal: sealElsewhere, settingSecrets: { 'init-material': 'data disk' } } as const;
+  assert.equal(await level('thief', { declared: given.declared, machine: withInit }, Arn), 'for-ever');
+});
+
+test('a secret of a setting is on the data disk unless its file is on another one', async () => {
+  const secretsWith = (flags: Record<string, string>) => {
+    const bucket = { data: folder.path, backup: 's3://backups/a', backupEndpoint: 'https://s3.example.com' };
+    return settingSecrets(loadSettings({ flags: { ...bucket, ...flags }, env: {}, cwd: folder.path }));
+  };
+  assert.deepEqual(await secretsWith({}), { 'bucket-credentials': 'data disk' });
+  assert.deepEqual(await secretsWith({ backupCredentials: folder.path }), {
+    'bucket-credentials': 'data disk',
+  });
+  assert.deepEqual(await secretsWith({ backupCredentials: '/dev/null' }), {
+    'bucket-credentials': 'other disk',
+  });
+});
+
+const cluster = (more: Partial<HsmCluster> = {}) =>
+  inClusters({
+    id: 'cluster-1',
+    mode: 'attended',
+    members: [{ id: 'hsm-1', host: HOST, user: undefined, isUnlocked: true, onDataDisk: true }],
+    backups: [],
+    open: undefined,
+    extractable: false,
+    store: { id: 'cks-1', isConnected: true, canConnect: true, passwordDiscarded: false, passwordSince: 0 },
+    ...more,
+  });
+
+test('the founder of a cluster is one party, by its account’s name and id', async () => {
+  await overwriteRow(kms.rows, 'account', OTHER_ACCOUNT, { id: OTHER_ACCOUNT, name: 'partner', created: 0 });
+  const inStore = await hsmKey(kms);
+  const hsm = cluster({ sharing: [{ account: OTHER_ACCOUNT, backupId: 'backup-1', role: 'founder' }] });
+  for (const party of [undefined, 'partner', OTHER_ACCOUNT])
+    for (const who of ['partner', OTHER_ACCOUNT]) {
+      const declared = party ? [declare('law', { party, law: 'US' })] : [];
+      assert.equal(await level(who, { hsm, declared }, inStore), 'not-known', `${party} ${who}`);
+    }
+  assert.equal(await level('partner', { hsm: cluster() }, inStore), 'no');
+});
+
+test('an eavesdropper on plain HTTP sees the data of a key in a custom key store', async () => {
+  const given = { hsm: cluster(), machine: { listensBeyondHost: true } };
+  assert.equal(await level('eavesdropper', given, await hsmKey(kms)), 'for-now');
+});
+
+test('confined staff may still have a session from before the custodians', async () => {
+  const established = kms.clock.time;
+  const people = ['ana', 'ben'].map((name) => ({ name, roles: ['custodian'] }));
+  const rules = { people, actions: { rules: { custodian: 1 } }, maxNoticeDelayDays: 0 };
+  await overwriteRow(kms.rows, rulesTable.name, RULES_ROW, { established, serial: 1, rules });
+  const [root, role] = [`${ACCOUNT}/${ACCOUNT}`, `${ACCOUNT}/AROAEXAMPLE`];
+  const staff = (sessionKeysSince: number, ...sessions: readonly Delivery[]) =>
+    level('staff', {
+      sources: {
+        deliveries: async (topic) => (topic === ISSUED ? sessions : []),
+        sessionKeysSince: () => sessionKeysSince,
+      },
+    });
+  const session = {
+    holder: root,
+    of: root,
+    first: established - 1,
+    last: established + 5,
+    sessionKeyCreated: 0,
+  };
+  assert.equal(await staff(0, session), 'for-now');
+  assert.equal(await staff(0, { ...session, last: established }), 'only-through', 'it has expired');
+  assert.equal(await staff(established + 1, session), 'only-through', 'all sessions were ended');
+  const renewed = {
+    ...session,
+    holder: role,
+    of: role,
+    first: established + 2,
+    sessionKeyCreated: established + 1,
+  };
+  assert.equal(await staff(established + 1, { ...session, of: role }, renewed), 'for-now', 'it was renewed');
+});
+
+test('an emptied bucket counts until its objects have left the disk and all backups', async (t) => {
+  const server = await startRunning();
+  t.after(() => server.stop());
+  const s3 = async (method: string, path: string) => succeeded(await s3Caller(server)(method, path));
+  for (const path of ['/saved', '/saved/a']) await s3('PUT', path);
+  assert.equal((await server.command('backup', 'create', join(server.folder, 'backup'))).code, 0);
+  await s3('DELETE', '/saved/a');
+  await s3('PUT', '/unused');
+  await callOperator(server.data, 'EraseStorage', {});
+  const ask = (Subject: string) => callOperator(server.data, 'AskCustody', { Who: 'thief', Subject });
+  assert.equal((await ask('s3://saved')).Level, 'for-ever');
+  await assert.rejects(ask('s3://unused'), /holds no object, and none is left/);
+  assert.ok((await server.report()).subjects.some(({ name }) => name === 's3://saved'));
+});
