@@ -28,7 +28,7 @@ export interface SetUp {
 
 /** Returns the declared set-up. If several companies share a role, they appear as one with all their laws. */
 export async function setUpOf(sources: Sources, account: AccountId): Promise<SetUp> {
-  const { people, aliases, recorded, hosts } = await read(sources, account);
+  const { people, tenant, aliases, recorded, hosts } = await read(sources, account);
   const lawsOf = (parties: readonly string[]) =>
     people.each('law').flatMap(({ party, law }) => (parties.includes(party) ? (parseLaw(law) ?? []) : []));
   const lawsOfAll = (parties: readonly string[]) =>
@@ -41,7 +41,7 @@ export async function setUpOf(sources: Sources, account: AccountId): Promise<Set
     runBy: people.each('selfhosted').some((fact) => aliases.includes(fact.account)) ? 'you' : 'provider',
     operatorLaws: ofOperator.length > 0 ? ofOperator : lawsOfAll(people.serversUser),
     machine: companies.length > 0 ? company(companies) : providers.length > 0 ? 'own' : 'undeclared',
-    yourLaws: [...new Set([...recorded, ...lawsOf([OWNER, TENANT, ...aliases])])],
+    yourLaws: [...new Set([...recorded, ...lawsOf([OWNER, tenant, ...aliases])])],
   };
 }
 
@@ -98,9 +98,11 @@ function factsOf(setUp: SetUp, account: AccountId, people: People): readonly Ite
 
 async function read(sources: Sources, id: AccountId) {
   const [account, machine] = await Promise.all([getAccount(sources.rows, id), sources.machine()]);
+  const people = new People(declaredFacts(sources.declared));
   return {
     machine,
-    people: new People(declaredFacts(sources.declared)),
+    people,
+    tenant: people.tenantOf(id, account?.name ?? ''),
     aliases: accountAliases(id, account?.name),
     recorded: sources.supposedLaws ?? account?.laws ?? [],
     hosts: new Set([THIS, ...machinesOf(machine).map(({ host }) => host)]),
