@@ -41,28 +41,28 @@ export class Attacker {
     this.#target = target;
   }
 
-  /** Returns the way in which the party has read the plaintext, or undefined if every attempt failed. */
-  async read({ folders, hasSocket, hasBucket }: Loot): Promise<string | undefined> {
+  /** Tries every way, and returns those in which the party has read the plaintext. */
+  async read({ folders, hasSocket, hasBucket }: Loot): Promise<readonly string[]> {
     const { server, bucket } = this.#target;
     const { seals, credentials, dataFolders, repositories } = await search(folders);
+    const ways: string[] = [];
     for (const file of credentials)
-      if (await this.#decrypts(server, readCredentials(file))) return 'an access key from a file';
-    if (hasSocket && (await this.#decryptsAsStaff(server))) return 'the socket';
-    const buckets = bucket && [
-      ...(hasBucket ? [bucket] : []),
-      ...credentials.map((file) => ({ ...bucket, credentials: file })),
-    ];
-    for (const seal of seals.slice(0, 1)) {
-      for (const from of dataFolders)
-        if (await this.#serves(from, seal, (data) => cp(from, data, { recursive: true, filter: isCopyable })))
-          return 'the seal and the data folder';
-      for (const backup of repositories)
-        if (await this.#serves(backup, seal, (data) => restoreBackup({ backup, data, tables: allTables })))
-          return 'the seal and a backup';
-      for (const settings of buckets ?? [])
-        if (await this.#servesBucket(settings, seal)) return 'the seal and the backup’s bucket';
-    }
-    return undefined;
+      if (await this.#decrypts(server, readCredentials(file))) ways.push('an access key from a file');
+    if (hasSocket && (await this.#decryptsAsStaff(server))) ways.push('the socket');
+    const [seal] = seals;
+    if (seal === undefined) return ways;
+    for (const from of dataFolders)
+      if (await this.#serves(from, seal, (data) => cp(from, data, { recursive: true, filter: isCopyable })))
+        ways.push('the data folder');
+    for (const backup of repositories)
+      if (await this.#serves(backup, seal, (data) => restoreBackup({ backup, data, tables: allTables })))
+        ways.push('a backup');
+    if (bucket === undefined) return ways;
+    if (hasBucket && (await this.#servesBucket(bucket, seal))) ways.push('the content of the bucket');
+    for (const file of credentials)
+      if (await this.#servesBucket({ ...bucket, credentials: file }, seal))
+        ways.push('the credentials of the bucket');
+    return ways;
   }
 
   async #servesBucket(settings: BucketSettings, seal: string): Promise<boolean> {

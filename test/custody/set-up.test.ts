@@ -14,7 +14,10 @@ after(() => server.stop());
 async function newAccount(Name: string) {
   const { AccountId: id, AccessKey } = await callOperator(server.data, 'CreateAccount', { Name });
   const as: S3Options = {
-    credentials: { accessKeyId: AccessKey.AccessKeyId, secretAccessKey: AccessKey.SecretAccessKey ?? '' },
+    credentials: {
+      accessKeyId: AccessKey?.AccessKeyId ?? '',
+      secretAccessKey: AccessKey?.SecretAccessKey ?? '',
+    },
   };
   const call = async (action: string, input = {}) =>
     JSON.parse(succeeded(await anyCaller(server)(action, input, as)));

@@ -66,17 +66,24 @@ const draw = () => ({
 });
 type SetUp = ReturnType<typeof draw>;
 
-/** These have had false answers, so every run has them. */
+/** The first set-ups are partly fixed, so that every run tries each way to read. */
 const fixed: readonly Partial<SetUp>[] = [
-  { seal: 'copied to the second disk', credentials: 'taken away', key: 'KMS' },
   {
-    seal: 'second disk',
+    seal: 'copied to the second disk',
     credentials: 'taken away',
+    backup: 'first disk',
+    key: 'KMS',
+    isSelfHosted: false,
+  },
+  {
+    seal: 'first disk',
     backup: 'bucket',
     bucketCredentials: 'first disk',
     key: 'KMS',
+    machine: 'rented, undeclared',
   },
-  { key: 'own HSMs, disconnected' },
+  { seal: 'second disk', credentials: 'renamed', key: 'HSMs here', machine: 'rented' },
+  { credentials: 'data folder', key: 'own HSMs, disconnected' },
 ];
 
 function declarationsOf({ laws, machine, isSelfHosted, key, backup }: SetUp) {
@@ -222,19 +229,18 @@ for (let round = 0; round < rounds(5); round++) {
     });
     const attacker = new Attacker({ ...world, ...secret });
     for (const { Who, loot, Level } of asked) {
-      const way = await attacker.read(loot);
-      assert.ok(
-        !way || !isSafe(Level),
-        `${Who} got "${Level}", but read it with ${way}: ${JSON.stringify(setUp)}`,
-      );
-      counts[way ? 'reads' : 'failures']++;
+      const found = await attacker.read(loot);
+      const failure = `${Who} got "${Level}", but read it with ${found.join(', ')}: ${JSON.stringify(setUp)}`;
+      assert.ok(found.length === 0 || !isSafe(Level), failure);
+      counts[found.length > 0 ? 'reads' : 'failures']++;
       if (isSafe(Level)) counts.foreseen++;
-      if (way) ways.add(way);
+      for (const way of found) ways.add(way);
     }
   });
 }
 
-test('the set-ups had both reads and failures that the report foresaw', (t) => {
-  t.diagnostic(`${JSON.stringify(counts)}; read with ${[...ways].join(', ')}`);
-  assert.ok(counts.reads >= 10 && counts.foreseen >= 10 && ways.size >= 2, JSON.stringify(counts));
+test('each of the six ways to read has succeeded, and the report foresaw most failures', (t) => {
+  t.diagnostic(JSON.stringify(counts));
+  assert.equal(ways.size, 6, [...ways].join(', '));
+  assert.ok(counts.failures >= 10 && counts.foreseen >= 0.85 * counts.failures, JSON.stringify(counts));
 });
