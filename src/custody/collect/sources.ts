@@ -91,6 +91,8 @@ export interface Sources {
   readonly viewer?: AccountId;
   readonly now: () => number;
   readonly machine: () => Promise<Machine>;
+  /** Whether other servers share the store, each with its own clock. */
+  readonly isNode?: boolean | undefined;
   readonly declared: readonly Declared[];
   /** Replaces the laws that accounts have declared for themselves, in a question that supposes a set-up. */
   readonly supposedLaws?: readonly Law[];

@@ -56,6 +56,7 @@ export async function tenantSources(
     approvedActions: () => listActions(all.rows, account),
     now: all.now,
     machine: all.machine,
+    isNode: all.isNode,
     domainKeys: all.domainKeys,
     sessionKeysSince: all.sessionKeysSince,
     isDevFolder: all.isDevFolder,

@@ -59,7 +59,6 @@ async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<Serv
   const { s3 } = await host.use(s3Service);
   const now = () => clock.now();
   const machine = async () => ({
-    settingSecrets: await settingSecrets(settings),
     volumeMachines: await volumeMachines(rows),
     ...(await withNodes(await machineOf(server, listen.host), rows, domain.inForce.sealGeneration, isNode)),
   });
@@ -81,7 +80,8 @@ async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<Serv
   const all: ServerSources['all'] = {
     rows,
     now,
-    machine,
+    machine: async () => ({ ...(await machine()), settingSecrets: await settingSecrets(settings) }),
+    isNode,
     get declared() {
       return server.facts();
     },
