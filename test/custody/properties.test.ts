@@ -2,7 +2,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Actor, actorsOf } from '../../src/custody/actors.ts';
 import type { Need } from '../../src/custody/answers.ts';
+import { recorded, withBasis } from '../../src/custody/basis.ts';
 import { withDefaults } from '../../src/custody/defaults.ts';
+import { doubtOf } from '../../src/custody/doubts.ts';
 import { explain, type Step } from '../../src/custody/explain.ts';
 import type { Fact, Facts } from '../../src/custody/facts.ts';
 import { type Judged, judge, type Question, questions } from '../../src/custody/judge.ts';
@@ -143,4 +145,23 @@ test('each verdict has a path whose facts are enough to derive it', () => {
       }
     }
   }
+});
+
+test('every verdict of "not known" has a step that would settle it', () => {
+  const random = seeded('custody doubts');
+  const steps = new Set<string>();
+  for (let round = 0; round < rounds(60); round++) {
+    const { at, facts } = randomFacts(random);
+    const kept = {
+      fact: 'ever',
+      material: random.pick(['m', 'seal', 'object-key']),
+      party: 'former',
+    } as const;
+    const judged = judge({ at, facts: [...facts, ...withBasis(recorded('store'), kept)] }, subject);
+    const verdicts = verdictsOf(judged);
+    for (const actor of actorsOf(judged))
+      if (questions.some((question) => verdicts(actor, question).now.answer === 'not known'))
+        steps.add(doubtOf(judged, actor.parties)?.settle ?? assert.fail(`round ${round}: ${actor.id}`));
+  }
+  assert.equal(steps.size, 3);
 });

@@ -137,6 +137,7 @@ const secrets = new Map([
   ['crypto-user', 'an HSM password'],
   ['kmsuser', 'the key store’s password'],
   ['device-pin', 'the device’s PIN'],
+  ['volume-host-key', 'the volume host’s key'],
 ]);
 
 /** Names the secret that a step yields, and its source. `near` is a place that the phrase has already named. */
@@ -152,6 +153,7 @@ const places: readonly (readonly [prefix: string, words: string])[] = [
   ['data-folder', 'the data folder'],
   ['database', 'the database'],
   ['seal', 'the seal’s file'],
+  ['settings-file', 'a file of the server’s settings'],
   [SECRETS_FOLDER, 'the saved secrets of the HSMs'],
   [SECRETS_COPY, 'a copy of the HSMs’ secrets'],
   ['hsm-backup:', 'a backup of the HSMs'],
