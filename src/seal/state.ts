@@ -41,11 +41,13 @@ export const sealShape = structure(
     RemovedSlots: listOf(formerSlot),
     /** The seals of earlier generations that are still beside this one, or in the data folder. */
     Retired: listOf(structure({ Path: text, Slots: listOf(formerSlot) })),
+    /** Other files in the data folder whose names begin with `seal`, such as one that was copied instead of moved. */
+    Copies: listOf(structure({ Path: text, Slots: listOf(formerSlot) })),
     /** On a node, the changed seal that the operator has yet to install. */
     Next: structure({ Path: text, Generation: count, Slots: listOf(formerSlot) }),
     OpenedBy: structure({ Slot: text, Custodians: listOf(text) }),
   },
-  ['Rotated', 'Next', 'OpenedBy'],
+  ['Rotated', 'Copies', 'Next', 'OpenedBy'],
 );
 export type SealState = ValueOf<typeof sealShape>;
 export type SlotState = SealState['Slots'][number];
@@ -131,8 +133,11 @@ export const hasKeyInClearIn = (folder: string, state: SealState): boolean =>
       );
 
 /** Returns the files other than the seal itself that hold a root key. */
-export const otherSeals = ({ Retired, Next }: SealState): SealState['Retired'] =>
-  Next === undefined ? Retired : [...Retired, Next];
+export const otherSeals = ({ Retired, Copies = [], Next }: SealState): SealState['Retired'] => [
+  ...Retired,
+  ...Copies,
+  ...(Next ? [Next] : []),
+];
 
 /** Returns the slots that open anything here: the current ones, those removed since the rotation, and those of other files. */
 export const openingSlots = (state: SealState) => [

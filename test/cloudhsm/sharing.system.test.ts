@@ -135,7 +135,7 @@ test('a cluster from a shared backup outlasts the share, and so does its path in
   await refused(/AccessDenied/, 'CreateCluster', restore(ResourceArn), guest);
   await startsHsm(ClusterId, 'us-east-1a', guest);
   assert.match(await report(), new RegExp(`Account ${GUEST} created a cluster`));
-  assert.deepEqual(await server.cells(cluster, [GUEST]), [{ material: 'alone', use: 'alone' }]);
+  assert.deepEqual(await server.cells(cluster, [`account ${GUEST}`]), [{ material: 'alone', use: 'alone' }]);
   assert.match(JSON.stringify(await server.report(ClusterId)), /Its cluster comes from the HSM backup/);
 });
 

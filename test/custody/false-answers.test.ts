@@ -4,16 +4,19 @@
  * cluster-running.system.test.ts has the key that was wrapped for an outsider.
  */
 import assert from 'node:assert/strict';
-import { copyFile, mkdir, rm } from 'node:fs/promises';
+import { copyFile, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { isSafe } from '../../src/core/levels.ts';
 import type { HsmCluster } from '../../src/custody/collect/hsm-facts.ts';
+import { createSealFile } from '../../src/engine/seal/file.ts';
 import { machineOf } from '../../src/operator/custody/machine.ts';
 import { settingSecrets } from '../../src/operator/custody/setting-files.ts';
 import { type Delivery, ISSUED } from '../../src/platform/audit/views/deliveries.ts';
 import { RULES_ROW, rulesTable } from '../../src/platform/service/custodians/rules.ts';
+import type { CallSeal } from '../../src/seal/state.ts';
+import { ServerSeal } from '../../src/seal/supervisor/server-seal.ts';
 import { loadSettings } from '../../src/settings/settings.ts';
 import { importing } from '../kms/importing.ts';
 import { temporaryFolder } from '../operator/node.ts';
@@ -21,7 +24,6 @@ import { s3Caller } from '../s3/s3-raw.ts';
 import { succeeded } from '../support/any-service.ts';
 import { ACCOUNT, OTHER_ACCOUNT, startKms } from '../support/kms.ts';
 import { overwriteRow } from '../support/rows.ts';
-import { describedSeal } from '../support/seal.ts';
 import { backupAt, declare, type Given, HOST, hsmKey, inClusters, reporterOf } from './collected.ts';
 import { startRunning } from './running.ts';
 
@@ -57,16 +59,20 @@ test('an order reaches an operator under a law that contains it, is part of it, 
 });
 
 test('a seal that was copied out of the data folder is still there for a thief', async () => {
-  const data = join(folder.path, 'data');
+  const [data, path] = [join(folder.path, 'data'), join(folder.path, 'seal')];
   await mkdir(data);
+  createSealFile(path);
+  const seal = new ServerSeal(path, () => ({ data, sealCommand: null, sealPkcs11: null }));
   const thief = async () => {
-    const parts = { data, seal: describedSeal('/dev/null'), endpoint: () => '' };
-    return level('thief', { machine: { seal: (await machineOf(parts, '::1')).seal } });
+    // The state names a file on another disk, which the temporary folder does not have.
+    const describe: CallSeal = async (call) => ({ ...(await seal.call(call)), Path: '/dev/null' });
+    const machine = await machineOf({ data, seal: describe, endpoint: () => '' }, '::1');
+    return reporterOf(kms, { machine: { seal: machine.seal } }).ask('thief', key);
   };
-  assert.equal(await thief(), 'only-through');
-  await copyFile('/dev/null', join(data, 'seal'));
-  assert.equal(await thief(), 'for-ever');
-  await rm(join(data, 'seal'));
+  assert.equal((await thief()).level, 'only-through');
+  await copyFile(path, join(data, 'seal'));
+  const { level: now, steps } = await thief();
+  assert.deepEqual([now, steps[0]], ['for-ever', 'Remove the file seal from the data folder.']);
 });
 
 test('the credentials of a backup’s bucket give the backup to whoever reads their file', async () => {

@@ -4,8 +4,8 @@
  */
 
 import { assumed, enforced, recorded, toIsoTime, withBasis } from '../basis.ts';
+import type { Doubt } from '../doubts.ts';
 import { CLEAR, type Fact, type FactWithoutBasis } from '../facts.ts';
-import type { Callers } from './callers.ts';
 import { type AccessPeriod, accessPeriodsAt, exposures } from './exposures.ts';
 import type { HsmBackup, HsmCluster, HsmMember, HsmSharing, SavedSecrets } from './hsm-facts.ts';
 import { type HsmUsers, hsmUsers } from './hsm-users.ts';
@@ -51,7 +51,11 @@ interface HsmContext {
   readonly people: People;
   readonly machine: Machine;
   readonly tenant: string;
-  readonly callers: Pick<Callers, 'doubtFacts' | 'holderFacts'>;
+  /** Finds the party of another account: see callers.ts. */
+  readonly callers: {
+    doubtFacts(origin: string, doubt: Doubt): readonly Fact[];
+    holderFacts(origin: string, secret: string): readonly FactWithoutBasis[];
+  };
 }
 
 /** Returns the facts about a material in one cluster: users, members, backups and past exposure. */

@@ -25,30 +25,16 @@ export async function machineOf(
   listenHost: string,
 ): Promise<Machine> {
   const [state, names] = await Promise.all([seal({ call: 'describe' }), readdir(data)]);
-  const filesCalled = (start: string) =>
-    names.flatMap((name) => (name.startsWith(start) ? join(data, name) : []));
-  const accessKeys = await Promise.all(filesCalled('credentials').map(accessKeysIn));
+  const files = names.filter((name) => name.startsWith('credentials'));
+  const accessKeys = await Promise.all(files.map((name) => accessKeysIn(join(data, name))));
   return {
     host: hostname(),
     user: processUser(),
     endpoint: endpoint(),
     listensBeyondHost: !isLoopback(listenHost),
-    seal: withStrayCopies(await weakestSlot(state, data), state, filesCalled('seal')),
+    seal: await weakestSlot(state, data),
     accessKeysInFolder: accessKeys.flat(),
   };
-}
-
-/** A file that the seal does not know of, such as one that was copied instead of moved, counts as a seal in clear. */
-function withStrayCopies(seal: Machine['seal'], state: SealState, files: readonly string[]): Machine['seal'] {
-  const known = [state, ...otherSeals(state)].flatMap(({ Path }) => [Path, `${Path}.new`]);
-  const stray = files.filter((path) => !known.includes(path) && basename(path) !== 'seal-pin-refused');
-  if (stray.length === 0) return seal;
-  const { needsQuorum: _, ...rest } = seal;
-  const remove = `Remove the copy of the seal from the data folder: ${stray.map((path) => basename(path)).join(', ')}.`;
-  // Removing the copy is not enough while the seal itself opens from the disk.
-  const isEnough = !seal.onDataDisk || seal.leftoverSteps !== undefined;
-  const steps = isEnough && { leftoverSteps: [remove, ...(seal.leftoverSteps ?? [])] };
-  return { ...rest, isThere: true, inDataFolder: true, onDataDisk: true, ...steps };
 }
 
 /** A program or a PIN may be anywhere, so its slot counts as a file slot unless it is declared off the disk. */
@@ -61,7 +47,7 @@ async function weakestSlot(state: SealState, data: string): Promise<Machine['sea
   const programs = openingSlots(state).filter(({ Kind }) => Kind === 'command' || Kind === 'pkcs11');
   const isInClear = hasKeyInClear(state);
   const needsQuorum = !isInClear && programs.length === 0;
-  const steps = leftoverSteps(state);
+  const steps = leftoverSteps(state, disks[0] !== undefined && disks[0] !== (await diskOf(data)));
   const holders = [...Slots, ...RemovedSlots].filter(({ Kind }) => Kind !== 'file').map(({ Id }) => Id);
   return {
     path,
@@ -77,12 +63,17 @@ async function weakestSlot(state: SealState, data: string): Promise<Machine['sea
 }
 
 /** Returns the steps that remove what a copy of the disk opens, if that is none of the present slots. */
-function leftoverSteps(state: SealState): readonly string[] {
+function leftoverSteps({ Copies = [], ...state }: SealState, isOnOtherDisk: boolean): readonly string[] {
   const isOnDisk = ({ Kind, OffDisk }: { Kind: string; OffDisk: boolean }) => Kind !== 'quorum' && !OffDisk;
-  if (state.Slots.some(isOnDisk) || !openingSlots(state).some(isOnDisk)) return [];
+  const copies = Copies.filter(({ Slots }) => Slots.some(isOnDisk)).map(
+    ({ Path }) => `Remove the file ${basename(Path)} from the data folder.`,
+  );
+  if (state.Slots.some(isOnDisk)) return isOnOtherDisk ? copies : [];
+  if (!openingSlots(state).some(isOnDisk)) return copies;
   return [
     ...(openingSlots({ ...state, Retired: [] }).some(isOnDisk) ? ['lockholm seal rotate --yes'] : []),
     'Move the earlier seals, which lockholm seal show lists, off the machine.',
+    ...copies,
   ];
 }
 

@@ -1,6 +1,6 @@
 /** The supervisor's use of the seal: it opens the seal, supplies its keys, and carries out changes. */
 
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { messageOf } from '../../core/errors.ts';
 import { assertDefined } from '../../core/ids.ts';
@@ -111,6 +111,13 @@ export class ServerSeal {
     const { generation, rotated, slots, removed } = this.#loaded.seal;
     // If the seal was moved out of the data folder, earlier ones may have stayed there.
     const places = new Set([join(this.#data, 'seal'), this.#path]);
+    const Retired = Array.from({ length: generation - 1 }, (_, i) =>
+      [...places].flatMap((path) => describeFile(retiredPath(path, i + 1), i + 1)),
+    ).flat();
+    const known = [this.#path, this.#next?.Path, ...Retired.map(({ Path }) => Path)];
+    const Copies = sealFilesIn(this.#data)
+      .filter((path) => !known.includes(path))
+      .flatMap((path) => describeFile(path, generation));
     return {
       Path: this.#path,
       Sealed: !this.isOpen,
@@ -119,9 +126,8 @@ export class ServerSeal {
       ...(rotated !== undefined && { Rotated: new Date(rotated).toISOString() }),
       Slots: slots.map((slot) => this.#describeSlot(slot)),
       RemovedSlots: removed.map(describeFormer),
-      Retired: Array.from({ length: generation - 1 }, (_, i) =>
-        [...places].flatMap((path) => describeRetired(path, i + 1)),
-      ).flat(),
+      Retired,
+      ...(Copies.length > 0 && { Copies }),
       ...(this.#next && existsSync(this.#next.Path) && { Next: this.#next }),
       ...(this.#openedBy && { OpenedBy: this.#openedBy }),
     };
@@ -250,15 +256,25 @@ const describeFormer = ({ id, kind, generation, isOffDisk }: SealDocument['remov
   OffDisk: isOffDisk,
 });
 
-/** A retired seal that cannot be read is assumed to have its key in clear. */
-function describeRetired(path: string, generation: number): SealState['Retired'] {
-  const Path = retiredPath(path, generation);
+/** Commands open a seal without a data folder, so one that cannot be listed has no seals. */
+function sealFilesIn(folder: string): readonly string[] {
+  try {
+    return readdirSync(folder, { withFileTypes: true })
+      .filter((entry) => entry.isFile() && entry.name.startsWith('seal') && entry.name !== 'seal-pin-refused')
+      .map(({ name }) => join(folder, name));
+  } catch {
+    return [];
+  }
+}
+
+/** A seal that cannot be read is assumed to have its key in clear, and to be of the `supposed` generation. */
+function describeFile(Path: string, supposed: number): SealState['Retired'] {
   if (!existsSync(Path)) return [];
   try {
-    const { slots, removed } = loadSeal(Path).seal;
+    const { slots, removed, generation } = loadSeal(Path).seal;
     const all = [...slots.map((slot) => formerSlot(slot, generation)), ...removed];
     return [{ Path, Slots: all.filter((slot) => slot.generation === generation).map(describeFormer) }];
   } catch {
-    return [{ Path, Slots: [{ Id: 'file', Kind: 'file', Generation: generation, OffDisk: false }] }];
+    return [{ Path, Slots: [{ Id: 'file', Kind: 'file', Generation: supposed, OffDisk: false }] }];
   }
 }

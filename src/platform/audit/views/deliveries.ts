@@ -125,154 +125,11 @@ export const deliveries: Reducer<Delivery> = {
   },
 };
 
-<<<<<<< HEAD
 function apply(entry: JournalEntry, facts: EntryFacts, put: Put<Delivery>): void {
   if (facts.type === 'LockholmEvent' && LOSSES.has(facts.name)) recordGap(put, facts.time);
   if (facts.source === XKS_SOURCE) {
     recordXksUse(put, entry, facts);
     return;
-=======
-  /** Records that entries from before `time` can no longer be read. */
-  recordGap(time: number): void {
-    this.#record(ISSUED, { holder: UNKNOWN_HOLDER, of: '', first: 0, last: time });
-  }
-
-  /** Returns the deliveries of all nodes. A pair can occur more than once. A forged, older or missing row is a gap. */
-  async get(rows: ViewRows, topic: string): Promise<readonly Delivery[]> {
-    // Read memory before the rows, so that deliveries that are written in the meantime are in one of the two.
-    const found = [this.#recent, this.#flushing].flatMap((topics) => [
-      ...(topics.get(topic)?.values() ?? []),
-    ]);
-    const expected = await this.#inventory.expect(rows, topic);
-    const stamps = new Map<string, JsonObject>();
-    for await (const { id, value } of rows.scan(rowPrefix(topic))) {
-      const { serial: _serial, run: _run, ...delivery } = value ?? {};
-      stamps.set(id, value ?? { serial: Infinity, run: this.#inventory.run });
-      found.push({ ...GAP, ...delivery });
-    }
-    if (await expected.areAll(stamps)) return found;
-    rows.onUnauthentic(rowPrefix(topic));
-    return [...found, { ...GAP }];
-  }
-
-  /** Reads a row, or the rows of a topic, that another node refused. */
-  async recheck(rows: ViewRows, id: string): Promise<void> {
-    const topic = /^receipt\/(.+)\/$/.exec(id)?.[1];
-    if (topic !== undefined) await this.get(rows, topic);
-    else if (!id.endsWith('/')) await rows.get(id);
-    else
-      await this.#inventory.readAll(rows, id).catch((error: unknown) => {
-        if (!(error instanceof RowError)) throw error;
-      });
-  }
-
-  /** Returns the rows to write. The caller MUST then call `commitFlush`, or `abortFlush` if the write failed. */
-  async beginFlush(rows: ViewRows): Promise<readonly ViewRowChange[]> {
-    this.#flushing = this.#recent;
-    this.#recent = new Map();
-    const changes: ViewRowChange[] = [];
-    for (const [topic, deliveries] of this.#flushing) {
-      const expected = await this.#inventory.expect(rows, topic);
-      const serials = new Map<string, number>();
-      for (const [pair, delivery] of deliveries) {
-        const id = `${rowPrefix(topic)}${pair}/${this.#node}`;
-        const { value } = (await rows.get(id)) ?? { value: { serial: -1 } };
-        // Such a row stays a gap until it is rebuilt. One that a rebuild has yet to list can only add to the delivery.
-        const isListed = expected.serialOf(id) !== undefined;
-        if (
-          value === undefined ||
-          !(await expected.isCurrent(id, isListed ? value : { run: this.#inventory.run }))
-        ) {
-          rows.onUnauthentic(id);
-          continue;
-        }
-        widen(delivery, { ...delivery, ...value });
-        const serial = nextSerial(value.serial);
-        serials.set(id, serial);
-        changes.push([id, { ...delivery, serial, run: this.#inventory.run }]);
-      }
-      this.#inventory.add(topic, serials);
-    }
-    return changes;
-  }
-  commitFlush(): void {
-    this.#flushing = new Map();
-  }
-  abortFlush(): void {
-    for (const [topic, deliveries] of this.#flushing)
-      for (const each of deliveries.values()) this.#record(topic, each);
-    this.#flushing = new Map();
-  }
-
-  /** A provider has the plaintext that it encrypts, too. */
-  #recordXksUse(entry: JournalEntry, { uses: [use], caller, time }: EntryFacts): void {
-    const holder = String((caller ?? parseBody(entry)?.userIdentity)?.arn ?? UNKNOWN_HOLDER);
-    this.#record(use && xksTopic(use.keyArn), { holder, of: 'direct', first: time, last: time });
-  }
-
-  /** An erased body does not name its proxy, and so counts as a gap. */
-  #recordProxyCredential(proxy: string | undefined, delivery: Delivery): void {
-    if (proxy === undefined) this.recordGap(delivery.last);
-    else this.#record(proxy, delivery);
-  }
-
-  #recordWrite(entry: JournalEntry, facts: EntryFacts): void {
-    const { name, resources, time } = facts;
-    const data = (facts.caller ? facts : parseBody(entry))?.additionalEventData;
-    const { storedUnder, storedAt, takenFrom } = data ?? {};
-    const [to, from] = [resources[0], name === 'UpdateObjectEncryption' ? resources[0] : resources.at(-1)];
-    const bucket = to?.split('/', 1)[0];
-    if (bucket === undefined) return;
-    if (typeof storedUnder === 'string')
-      this.#record(materialsTopic(bucket), {
-        holder: storedUnder,
-        of: 'material',
-        first: time,
-        last: Number(storedAt),
-      });
-    if (!COPIES.has(name)) return;
-    if (from !== to) this.#recordCopy(from?.split('/', 1)[0], bucket, time);
-    else if (takenFrom === undefined || takenFrom !== storedUnder)
-      this.#recordCopy(bucket, bucket, time, IN_PLACE);
-    if (keyOf(takenFrom) !== keyOf(storedUnder)) this.#recordCopy(keyOf(takenFrom), bucket, time);
-  }
-
-  #recordCopy(from: unknown, to: string | undefined, time: number, of = 'copy'): void {
-    if (typeof from === 'string' && to !== undefined)
-      this.#record(copiesTopic(from), { holder: to, of, first: time, last: time });
-  }
-
-  /** An erased body does not name its pool, and so counts as a gap. */
-  #recordPool(delivery: Delivery, data: EntryFacts['additionalEventData'] | undefined): void {
-    const { sourcePool, sourceKey, targetPool, targetKey } = data ?? {};
-    if (typeof sourcePool !== 'string') {
-      if (delivery.holder === UNKNOWN_HOLDER) this.recordGap(delivery.last);
-      return;
-    }
-    this.#record(poolTopic(sourcePool), delivery);
-    if (typeof sourceKey === 'string') this.#record(sourceKey, { ...delivery, of: 'volume' });
-    if (typeof targetPool === 'string')
-      for (const from of [poolTopic(sourcePool), sourceKey])
-        this.#recordCopy(from, poolTopic(targetPool), delivery.last, String(targetKey));
-  }
-
-  #recordIssued(delivery: Delivery, body: Body | undefined, facts: EntryFacts): void {
-    // A session token is the caller's own, and outlives the access key that obtained it.
-    const own = facts.name === 'GetSessionToken' && { of: delivery.holder };
-    const federated = facts.name === 'GetFederationToken' && body && { of: federatedHolder(facts.account) };
-    const sessionKeyCreated = body?.additionalEventData?.sessionKeyCreated;
-    const signed = typeof sessionKeyCreated === 'number' && { sessionKeyCreated };
-    const issued = { ...delivery, ...issuedBy(body, facts), ...own, ...federated, ...signed };
-    this.#record(ISSUED, issued);
-    if (body?.additionalEventData?.openTrust === true)
-      this.#record(ISSUED, { ...issued, holder: ANONYMOUS_HOLDER });
-  }
-
-  #record(topic: string | undefined, delivery: Delivery): void {
-    if (topic === undefined) return;
-    const pair = `${delivery.holder}/${delivery.accessKeyId ?? delivery.of}`;
-    widen(this.#recent.getOrInsertComputed(topic, () => new Map()).getOrInsert(pair, delivery), delivery);
->>>>>>> 81a90348 (Count the secrets of settings, copied seals, older sessions, exported keys and emptied buckets)
   }
   if (WRITES.has(facts.name) && facts.errorCode === undefined) recordWrite(put, entry, facts);
   const kind = kinds.get(facts.name);
@@ -382,9 +239,10 @@ function recordIssued(
 ): void {
   // A session token is the caller's own, and outlives the access key that obtained it.
   const own = facts.name === 'GetSessionToken' && { of: delivery.holder };
+  const federated = facts.name === 'GetFederationToken' && body && { of: federatedHolder(facts.account) };
   const sessionKeyCreated = body?.additionalEventData?.sessionKeyCreated;
   const signed = typeof sessionKeyCreated === 'number' && { sessionKeyCreated };
-  const issued = { ...delivery, ...issuedBy(body, facts), ...own, ...signed };
+  const issued = { ...delivery, ...issuedBy(body, facts), ...own, ...federated, ...signed };
   record(put, ISSUED, issued);
   if (body?.additionalEventData?.openTrust === true)
     record(put, ISSUED, { ...issued, holder: ANONYMOUS_HOLDER });
