@@ -125,7 +125,14 @@ export class TenantCluster {
 
   async #createHsm(zone: string): Promise<string> {
     const command = new CreateHsmCommand({ ClusterId: this.id, AvailabilityZone: zone });
-    return (await this.client.send(command)).Hsm?.HsmId ?? '';
+    // A server that has just started may still be connecting to the machine of its HSMs.
+    return waitFor('the machine of the HSMs', () =>
+      this.client.send(command).then(
+        ({ Hsm }) => Hsm?.HsmId ?? '',
+        (error: Error) =>
+          error.message.includes('cannot be reached yet') ? undefined : Promise.reject(error),
+      ),
+    );
   }
 
   async #with<T>(work: (hsm: HsmConnection) => Promise<T>): Promise<T> {
