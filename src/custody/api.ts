@@ -18,6 +18,8 @@ export const PAGE = 200;
 /** Each cursor of a report is unique, so that a signed page continues only the one that it was requested after. */
 const CURSOR_NONCE = /^[0-9a-f-]{36}:/;
 
+const OTHER_SET_UP = 'The set-up is a supposed one, and not the declared one.';
+
 export type SharedApi = Pick<
   CustodyApi,
   'AskCustody' | 'CompareEncryption' | 'ExplainCustody' | 'ReportCustody'
@@ -45,7 +47,7 @@ export function custodyApi(sources: ReporterParts, reporter: Reporter): SharedAp
         Proof: found.proof,
         Notes: found.notes,
         Warnings: found.warnings,
-        Supposed: [...(SetUp ? ['The set-up is another than the declared one.'] : []), ...found.supposed],
+        Supposed: [...(SetUp ? [OTHER_SET_UP] : []), ...found.supposed],
         Diagrams: WithDiagrams ? await found.diagrams().catch(refuseUnknown) : undefined,
       };
     },
@@ -54,7 +56,8 @@ export function custodyApi(sources: ReporterParts, reporter: Reporter): SharedAp
       const comparison = await compareEncryption(SetUp ? await withSetUp(sources, SetUp) : sources).catch(
         refuseUnknown,
       );
-      return { ...comparison, SetUp: await declaredSetUp(sources) };
+      const Supposed = [...(SetUp ? [OTHER_SET_UP] : []), ...comparison.Supposed];
+      return { ...comparison, Supposed, SetUp: SetUp ?? (await declaredSetUp(sources)) };
     },
 
     async ExplainCustody({ Subject, Actor, Question, Stopped = false }) {

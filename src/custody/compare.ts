@@ -51,13 +51,15 @@ interface Column extends RatedParty {
 export async function compareEncryption(
   sources: ReporterParts,
 ): Promise<Omit<CompareEncryptionResponse, 'SetUp'>> {
+  const account = sources.viewer ?? FIRST_ACCOUNT;
   const collector = await Collector.open(sources);
   const ladders = await Array.fromAsync(wayIdValues, async (id) => {
-    const found = waySubject(id, sources.viewer ?? FIRST_ACCOUNT, sources.now());
+    const found = waySubject(id, account, sources.now());
     return new Ladder(await collectEvidence(sources, collector, found), found.subject);
   });
   const columns = columnsOf(ladders);
   return {
+    Account: account,
     Parties: columns.map(({ actor, name, role }) => ({ Actor: actor, Name: name, Role: role })),
     Ways: wayIdValues.map((id, row) => ({
       Id: id,

@@ -127,7 +127,7 @@ class Graph {
 
   #party(party: string): string {
     const { actor } = this.#drawing;
-    if (actor.id === party) return ACTOR;
+    if (actor.kind !== 'authority' && actor.parties.join() === party) return ACTOR;
     const IsReached = actor.parties.includes(party);
     const Label = capitalize(partyWords(party));
     return this.#add({ Id: member(party), Kind: 'party', Label, Needs: IsReached ? [ACTOR] : [], IsReached });

@@ -4,9 +4,11 @@
  */
 
 import { failsLimit, type Level, levels, parseLevel } from '../core/levels.ts';
+import type { Actor } from './actors.ts';
 import { findActors } from './ask/find-actors.ts';
+import { type Evidence, Ladder } from './ask/ladder.ts';
+import { sameActorIn } from './ask/main-parties.ts';
 import { ratingOf } from './ask/rating.ts';
-import { ANYBODY } from './collect/names.ts';
 import { SubjectError } from './report/found-subject.ts';
 import type { Rating, Report, SubjectReport } from './report/report.ts';
 
@@ -57,29 +59,45 @@ export function breachesOf(
     const [first] = ratings.values();
     if (first instanceof SubjectError && ratings.values().every((each) => each instanceof SubjectError))
       throw invalidCondition(text, first.message);
-    // A party that is not in the facts of a subject has what anybody has.
-    for (const subject of groups)
-      if (ratings.get(subject.group) instanceof SubjectError)
-        ratings.set(subject.group, rate(subject, validAt.time, ANYBODY));
-    return subjects.flatMap(({ name, group }) => {
-      const rating = ratings.get(group);
-      if (rating === undefined || rating instanceof SubjectError) throw rating;
+    return subjects.flatMap((subject) => {
+      const { name, group } = subject;
+      const known = ratings.get(group);
+      const rating =
+        known === undefined || known instanceof SubjectError ? rateAbsent(subject, validAt.time) : known;
+      ratings.set(group, rating);
       return failsLimit(rating.level, limit) ? { condition: text, subject: name, answer: rating.answer } : [];
     });
   });
 }
 
-function rate(
-  { facts, factsInUse, judged }: SubjectReport,
-  at: string,
-  party: string,
-): Rating | SubjectError {
-  const evidence = { facts: { at, facts }, factsInUse: factsInUse && { at, facts: factsInUse } };
+const evidenceOf = ({ facts, factsInUse }: SubjectReport, at: string): Evidence => ({
+  facts: { at, facts },
+  factsInUse: factsInUse && { at, facts: factsInUse },
+});
+
+function rate(subject: SubjectReport, at: string, party: string): Rating | SubjectError {
   try {
-    const { ladder, actors } = findActors(evidence, judged, party);
-    return ratingOf(ladder.placeWorst(actors).standing);
+    const { ladder, actors } = findActors(evidenceOf(subject, at), subject.judged, party);
+    return worstRating(ladder, actors);
   } catch (error) {
     if (error instanceof SubjectError) return error;
     throw error;
   }
+}
+
+/** A party that is not in the facts of a subject has what anybody and any account have. */
+function rateAbsent(subject: SubjectReport, at: string): Rating {
+  const ladder = new Ladder(evidenceOf(subject, at), subject.judged);
+  return worstRating(ladder, [
+    sameActorIn(ladder.judged, { id: '', kind: '', parties: [], isOperators: false }),
+  ]);
+}
+
+/** A milder yes must not hide a doubt, because the party may have the key as well. */
+function worstRating(ladder: Ladder, actors: readonly Actor[]): Rating {
+  const worst = ladder.placeWorst(actors).standing;
+  const doubt = actors
+    .flatMap((actor) => [ladder.place(actor), ladder.place(actor, 'M')])
+    .find(({ level }) => level === 'not-known');
+  return ratingOf(worst.level === 'for-ever' ? worst : (doubt ?? worst));
 }

@@ -81,7 +81,7 @@ export const ways: Readonly<Record<WayId, Way>> = {
     about: 'The provider keeps only the bucket',
     usd: 0,
     steps: [
-      'Run Lockholm on your own machine, with its objects in a bucket of the provider: docs/operate/buckets.md.',
+      'Run Lockholm on your own machine, with HTTPS (--tls auto) and with its objects in a bucket of the provider: docs/operate/buckets.md.',
       'On that machine, declare the set-up: lockholm custody declare --self-hosted ACCOUNT --provider nobody',
     ],
     supposed: { isOnOwnServer: true },

@@ -17,7 +17,7 @@ const facts = [
   { fact: 'party', party: 'Example Cloud', kind: 'host-provider', owner: 'Example Cloud' },
   { fact: 'provider', party: 'Example Cloud', host: 'this' },
   { fact: 'law', party: 'Example Cloud', law: 'US' },
-  { fact: 'law', party: 'Example GmbH', law: 'DE' },
+  { fact: 'law', party: 'owner', law: 'DE' },
   { fact: 'selfhosted', account: '000000000000' },
 ].map((fact) => ({ ...fact, 'declared-by': 'the operator', 'declared-at': '2026-11-24' }));
 await writeFile(config, JSON.stringify({ facts }));
@@ -141,6 +141,7 @@ test('an officer asks about parties and countries, tries changes, and prints the
   await checkLayout(page);
 
   await party(page, 'US government').press('Enter');
+  await answer(page, /^Yes, for ever\. The US government/);
   await page.getByLabel('HSMs on my machine').click();
   await answer(page, /^Yes, for now\. The key stays in your HSMs/);
   await page.getByLabel('Key store disconnected').click();

@@ -83,8 +83,8 @@ test('the pages with colours of their own pass axe in dark mode, and each starts
   await sees(page, 'What if: nothing has been changed');
   await checkAccessibility(page);
   await page.evaluate('scrollTo(0, 200)');
-  await link(page, 'Printable report').dispatchEvent('click');
-  await sees(page, 'Hypothetically: Yes, a thief of the disk');
+  await goTo(page, '/custody/report');
+  await sees(page, 'A thief of the disk can take the key');
   assert.equal(await page.evaluate('scrollY'), 0);
   assert.equal(await page.getByText('entry )').count(), 0);
   await checkAccessibility(page);

@@ -15,10 +15,12 @@ import { answerOf, MAX_WORDS } from '../../src/custody/ask/ask.ts';
 import { Ladder } from '../../src/custody/ask/ladder.ts';
 import { groupOfParty, mainParties } from '../../src/custody/ask/main-parties.ts';
 import type { Fact, Facts } from '../../src/custody/facts.ts';
+import { breachesOf, parseCondition } from '../../src/custody/fail-if.ts';
 import { questions } from '../../src/custody/judge.ts';
 import { UNKNOWN_PARTY } from '../../src/custody/rules/unknown.ts';
 import { verdictsOf } from '../../src/custody/table.ts';
 import { type Random, rounds, seeded } from '../support/random.ts';
+import { NOW } from './arrangement.ts';
 import { positiveFact, randomFacts } from './random-facts.ts';
 
 const basis = { basis: 'assumed', because: 'a test' } as const;
@@ -109,4 +111,33 @@ test('a level is parsed from its name or its words, and Not known fails every ch
     levels.filter((level) => failsLimit(level, 'for-ever')),
     ['for-ever', 'not-known'],
   );
+});
+
+/** A key that the party can use through the server. */
+const usableBy = (party: string, from: string) => ({
+  ...{ name: party, group: party, judged: { key: 'k' } },
+  ...adding({ at: NOW, facts: [] }, [
+    { fact: 'party', party, kind: 'other-account', owner: party },
+    { fact: 'material', key: 'k', material: 'm' },
+    { fact: 'came', material: 'm', from },
+    { fact: 'extractable', process: 'front', material: 'm', answer: 'no' },
+    { fact: 'proc', process: 'front', role: 'front', state: 'run' },
+    { fact: 'reachable', process: 'front' },
+    { fact: 'accepts', process: 'front', credential: 'c', key: 'k', for: 'use' },
+    { fact: 'keeper', party, secret: 'c' },
+  ]),
+});
+const breaches = (condition: string, ...subjects: readonly object[]) =>
+  breachesOf({ subjects, validAt: { time: NOW } } as never, [parseCondition(condition)]).map(
+    ({ subject }) => subject,
+  );
+
+test('a check fails for a party that can use a key and may have it too', () => {
+  assert.deepEqual(breaches('partner for-ever', usableBy('partner', 'inside')), []);
+  assert.deepEqual(breaches('partner for-ever', usableBy('partner', 'outside')), ['partner']);
+});
+
+test('a check counts what any account can do for an account that a subject does not name', () => {
+  const subjects = ['partner', 'any account', 'rival'].map((party) => usableBy(party, 'inside'));
+  assert.deepEqual(breaches('partner for-now', ...subjects), ['partner', 'any account']);
 });

@@ -1,6 +1,7 @@
 /** The report on the whole account, laid out for paper. */
 import Button from '@cloudscape-design/components/button';
 import { useIsFetching } from '@tanstack/react-query';
+import { setUpWords } from '../../../src/core/set-up-words.ts';
 import type {
   CompareEncryptionResponse,
   CustodySubject,
@@ -15,7 +16,6 @@ import { Time } from '../components/time.tsx';
 import { AnswerPanel } from './answer.tsx';
 import { useCustody, useFindingPages } from './queries.ts';
 import { parents } from './question.ts';
-import { setUpWords } from './set-up.tsx';
 import { readerOf, useAccount } from './subjects.tsx';
 import { Assumptions, capitalize, Palette, Sentences, Verdict, Warnings } from './verdict.tsx';
 import { WayTable } from './ways.tsx';

@@ -1,47 +1,21 @@
 /** The set-up as one sentence. Changing a part asks "what if". Only the account's own law can be recorded here. */
 import Select, { type SelectProps } from '@cloudscape-design/components/select';
-import { allLaws, type Law, lawAdjective, lawName } from '../../../src/core/laws.ts';
-import type { MachineOwner, RunBy, SetUp } from '../api/lockholm.ts';
-
-const lawWords = (law: Law): string => {
-  const adjective = lawAdjective(law);
-  return adjective === undefined ? `the law of ${lawName(law)}` : `${adjective} law`;
-};
-
-const lawsWords = (all: readonly string[]): string =>
-  all.map((law) => lawWords(law as Law)).join(' and ') || 'any law (not declared)';
+import { allLaws, lawName } from '../../../src/core/laws.ts';
+import {
+  hasProvider,
+  lawsWords,
+  machineWords,
+  providerLaws,
+  runnerWords,
+} from '../../../src/core/set-up-words.ts';
+import type { SetUp } from '../api/lockholm.ts';
 
 const laws: readonly SelectProps.Option[] = [
   { value: '', label: lawsWords([]) },
   ...allLaws
     .toSorted((a, b) => lawName(a).localeCompare(lawName(b)))
-    .map((law) => ({ value: law, label: lawWords(law), filteringTags: [lawName(law)] })),
+    .map((law) => ({ value: law, label: lawsWords([law]), filteringTags: [lawName(law)] })),
 ];
-
-/** Returns the laws of all companies that take part, or none if those of one are not declared. */
-function providerLaws({ RunBy, Machine, OperatorLaws, HostLaws }: SetUp): readonly string[] {
-  const lists = [
-    ...(RunBy === 'provider' ? [OperatorLaws] : []),
-    ...(Machine === 'rented' ? [HostLaws] : []),
-  ];
-  return lists.some(({ length }) => length === 0) ? [] : [...new Set(lists.flat())];
-}
-
-const hasProvider = ({ RunBy, Machine }: SetUp): boolean => RunBy === 'provider' || Machine === 'rented';
-
-const runners: Record<RunBy, string> = { provider: 'A provider runs this server', you: 'We run this server' };
-
-const machinesOf = ({ RunBy, Host }: SetUp): Record<MachineOwner, string> => ({
-  own: RunBy === 'you' ? 'our own machine' : 'its own machine',
-  rented: Host ? `a machine of ${Host}` : 'a rented machine',
-  undeclared: 'an undeclared machine',
-});
-
-/** Returns the sentence as text. */
-export function setUpWords(setUp: SetUp): string {
-  const under = hasProvider(setUp) ? ` under ${lawsWords(providerLaws(setUp))}` : '';
-  return `${runners[setUp.RunBy]} on ${machinesOf(setUp)[setUp.Machine]}${under}, and we are under ${lawsWords(setUp.YourLaws)}.`;
-}
 
 interface SentenceProps {
   readonly setUp: SetUp;
@@ -58,14 +32,14 @@ export function SetUpSentence({ setUp, onChange }: SentenceProps) {
     <fieldset className="set-up" aria-label="The set-up">
       <Choice
         label="Who runs the server"
-        words={runners}
+        words={runnerWords}
         value={RunBy}
         onChange={(next) => change({ RunBy: next })}
       />
       on
       <Choice
         label="Whose machine"
-        words={machinesOf(setUp)}
+        words={machineWords(setUp)}
         value={Machine}
         onChange={(next) => change({ Machine: next })}
       />

@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { setUpWords } from '../../core/set-up-words.ts';
 import type { CompareEncryptionResponse } from '../../core/shapes/lockholm.ts';
 import { addProfileOptions } from '../api-profile.ts';
 import { print, printJson } from '../output.ts';
@@ -19,11 +20,14 @@ export function registerCompare(custody: Command): void {
     const names = found.Ways.map(({ Subject }) => Subject).join(', ');
     const lines = [
       ...found.Warnings.flatMap((warning) => [...paragraph(`WARNING: ${warning}`, width), '']),
-      'Can they read your data without you?',
+      `Can they read the data of account ${found.Account} without you?`,
+      ...paragraph(setUpWords(found.SetUp), width),
       '',
       ...textTable(comparisonRows(found), width),
       '',
       ...paragraph(found.Conclusion, width),
+      '',
+      ...paragraph(found.Supposed.join(' '), width),
       ...paragraph(
         `For a path and the next step: lockholm custody ask WHO WAY. The ways are ${names}.`,
         width,

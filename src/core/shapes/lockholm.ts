@@ -136,6 +136,7 @@ export interface EncryptionWay {
 }
 
 export interface CompareEncryptionResponse {
+  readonly Account: string;
   readonly SetUp: SetUp;
   readonly Parties: readonly ComparedParty[];
   readonly Ways: readonly EncryptionWay[];
@@ -706,6 +707,7 @@ const encryptionWays: Shape = { type: 'list', member: encryptionWay };
 const compareEncryptionResponse: StructureShape = {
   type: 'structure',
   members: {
+    Account: text,
     SetUp: setUp,
     Parties: comparedParties,
     Ways: encryptionWays,
@@ -713,7 +715,7 @@ const compareEncryptionResponse: StructureShape = {
     Warnings: texts,
     Conclusion: text,
   },
-  required: ['SetUp', 'Parties', 'Ways', 'Supposed', 'Warnings', 'Conclusion'],
+  required: ['Account', 'SetUp', 'Parties', 'Ways', 'Supposed', 'Warnings', 'Conclusion'],
 };
 
 export const eventCategoryValues = ['Management', 'Data'] as const;

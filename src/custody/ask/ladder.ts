@@ -65,18 +65,19 @@ export class Ladder {
     this.#factsInUse = factsInUse;
   }
 
-  /** Returns the standing of an actor under both rules. */
-  place(actor: Actor): Standing {
-    const own = this.own(this.withoutYours(actor));
+  /** Returns the standing of an actor under both rules. `only` selects one question. */
+  place(actor: Actor, only?: Question): Standing {
+    const own = this.own(this.withoutYours(actor), only);
     if (!isSafe(own.level)) return own;
-    const ordered = own.actor === actor ? undefined : this.own(actor);
+    const ordered = own.actor === actor ? undefined : this.own(actor, only);
     if (own.level === 'only-through') {
-      const isAlsoThroughYou = isYes(ordered?.level ?? 'no') || isYes(this.#placeInUse(actor)?.level ?? 'no');
+      const isAlsoThroughYou =
+        isYes(ordered?.level ?? 'no') || isYes(this.#placeInUse(actor, only)?.level ?? 'no');
       return { ...own, isAlsoThroughYou };
     }
     if (ordered?.level === 'not-known') return ordered;
     if (ordered && ordered.level !== 'no') return { ...ordered, level: 'only-through', through: 'order' };
-    const inUse = this.#placeInUse(actor);
+    const inUse = this.#placeInUse(actor, only);
     return inUse && inUse.level !== 'no' ? { ...inUse, level: 'only-through', through: 'reconnect' } : own;
   }
 
@@ -87,7 +88,7 @@ export class Ladder {
       .reduce((a, b) => (compareLevels(b.standing.level, a.standing.level) < 0 ? b : a));
   }
 
-  /** Returns the standing that the actor's six verdicts give, without the two rules. `only` selects one question. */
+  /** Returns the standing that the actor's six verdicts give, without the two rules. */
   own(actor: Actor, only?: Question): Standing {
     const cells = this.cellsOf(actor);
     const level = only ? levelOfVerdict(only, cells[only]) : levelOf(cells);
@@ -120,10 +121,10 @@ export class Ladder {
       : actor;
   }
 
-  #placeInUse(actor: Actor): Standing | undefined {
+  #placeInUse(actor: Actor, only?: Question): Standing | undefined {
     if (this.#factsInUse === undefined) return undefined;
     this.#inUse ??= new Ladder({ facts: this.#factsInUse }, this.judged.subject);
-    return this.#inUse.place(sameActorIn(this.#inUse.judged, actor));
+    return this.#inUse.place(sameActorIn(this.#inUse.judged, actor), only);
   }
 }
 

@@ -1,6 +1,7 @@
 /** The findings and the overview table of the HTML report. */
 
 import { rowSpanOf } from '../../core/levels.ts';
+import { setUpWords } from '../../core/set-up-words.ts';
 import type { CompareEncryptionResponse } from '../../core/shapes/lockholm.ts';
 import { findingsOf } from '../report/findings.ts';
 import {
@@ -17,7 +18,8 @@ import { type Html, html } from './escape.ts';
 import { ratingCell } from './subject.ts';
 
 /** Renders the ways to encrypt, with equal cells merged. */
-export function comparison({ Parties, Ways, Conclusion }: CompareEncryptionResponse): Html {
+export function comparison(found: CompareEncryptionResponse): Html {
+  const { Account, SetUp, Parties, Ways, Conclusion, Supposed } = found;
   const rows = Ways.map(({ Name, About, Ratings }, row) => {
     const cells = Ratings.flatMap(({ Level, Answer, How }, column) => {
       const span = rowSpanOf(Ways, row, column);
@@ -25,8 +27,8 @@ export function comparison({ Parties, Ways, Conclusion }: CompareEncryptionRespo
     });
     return html`<tr><th scope="row">${Name}<br><span class="soft">${About}</span></th>${cells}</tr>\n`;
   });
-  return html`<div class="wide"><table><thead><tr><th scope="col">Way to encrypt</th>${Parties.map(({ Name, Role }) => html`<th scope="col">${Name}<br><span class="note">${Role}</span></th>`)}</tr></thead><tbody>
-${rows}</tbody></table></div><p>${Conclusion}</p>`;
+  return html`<p>For a new key of account ${Account}. ${setUpWords(SetUp)}</p><div class="wide"><table><thead><tr><th scope="col">Way to encrypt</th>${Parties.map(({ Name, Role }) => html`<th scope="col">${Name}<br><span class="note">${Role}</span></th>`)}</tr></thead><tbody>
+${rows}</tbody></table></div><p>${Conclusion}</p><p class="soft">${Supposed.join(' ')}</p>`;
 }
 
 /** Renders the overview, or nothing for fewer than two subjects. `idOf` returns the anchor of a subject's section. */

@@ -161,7 +161,13 @@ export class Reporter {
   #supposed(found: FoundSubject, collected: Collected): readonly string[] {
     const { whatIf = [], isStopped } = this.#parts;
     const stopped = 'The server’s machine is switched off, and nothing is left in its memory.';
-    return [...supposedSentences(whatIf, found, collected), ...(isStopped ? [stopped] : [])];
+    // The operator cannot tell from the question which account a way stands for.
+    const isAccountOpen = wayNamed(found.name) !== undefined && this.#parts.viewer === undefined;
+    return [
+      ...(isAccountOpen ? [`The key is new, and belongs to account ${found.account}.`] : []),
+      ...supposedSentences(whatIf, found, collected),
+      ...(isStopped ? [stopped] : []),
+    ];
   }
 
   /** Returns the page of the full report that starts at `cursor`, with about `limit` subjects. */
@@ -241,11 +247,11 @@ export class Reporter {
     const collected = await this.#collecting(collector)(found);
     const { ladder, actors } = findActors(collected, found.subject, who);
     const { actor, standing } = ladder.placeWorst(actors);
-    const own = ladder.own(actor, question ?? standing.by);
+    const own = question === undefined ? standing : ladder.place(actor, question);
     const cell = own.cells[own.by];
-    const { answer, how, level } = ratingOf(question === undefined ? standing : own);
+    const { answer, how, level } = ratingOf(own);
     const paths = (from: 'now' | 'nextStart'): readonly ExplainedPath[] =>
-      explain(ladder.judged, actor, own.by, from).map(({ others, step }) => ({
+      explain(own.judged, own.actor, own.by, from).map(({ others, step }) => ({
         others,
         steps: pathSteps(step, collected.paths),
       }));
