@@ -83,9 +83,11 @@ test('the pages with colours of their own pass axe in dark mode, and each starts
   await sees(page, 'What if: nothing has been changed');
   await checkAccessibility(page);
   await page.evaluate('scrollTo(0, 200)');
-  await goTo(page, '/custody/report');
-  await sees(page, 'A thief of the disk can take the key');
+  await link(page, 'Your keys and data').first().dispatchEvent('click');
+  await sees(page, 'What to do first');
   assert.equal(await page.evaluate('scrollY'), 0);
+  await link(page, 'Printable report').click();
+  await sees(page, 'What the answers mean and assume');
   assert.equal(await page.getByText('entry )').count(), 0);
   await checkAccessibility(page);
 });
