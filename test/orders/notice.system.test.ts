@@ -117,14 +117,14 @@ test('the custody report then knows what the authority has, also after a change 
   );
   const headers = { 'x-amz-copy-source': '/mail/wanted', ...underKey(await stage.newKey()) };
   for (const name of ['wanted', 'copy']) await s3('PUT', `/mail/${name}`, { headers });
-  for (const [who, subject] of [
-    [COURT, 's3://mail/wanted'],
-    ['US authority', 's3://mail'],
+  for (const [who, subject, level, next] of [
+    [COURT, 's3://mail/wanted', 'for-now', /cannot be undone/],
+    ['US government', 's3://mail', 'for-ever', /HSMs on your own machine/],
   ] as const) {
     const answer = await ask(who, subject);
-    assert.equal(answer.Level, 'for-now');
-    assert.match(answer.Because, /content that was disclosed under order/);
-    assert.match(answer.Next, /cannot be undone/);
+    assert.equal(answer.Level, level);
+    assert.match(`${answer.Because} ${answer.Noticed}`, /content that was disclosed under order/);
+    assert.match(answer.Next, next);
     assert.match(answer.Notes.join(), /Legal orders that were approved: \w+ by Example Court/);
   }
   for (const subject of ['s3://mail/copy', KeyId])

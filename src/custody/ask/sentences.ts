@@ -103,6 +103,9 @@ export function noticeSentence(standing: Standing, calls: readonly AccessPath[])
   if (proof === undefined) return '';
   const step = decidingStep(proof);
   if (step.rule === rules.orderDisclosedContent) return 'You have had notice of that order.';
+  const disclosed = judged.world.each('disclosed').find(({ party }) => actor.parties.includes(party));
+  if (disclosed)
+    return `${disclosed.party} has already had content that was disclosed under order ${disclosed.order}.`;
   // A log shows the credential that was used, and not who used it.
   const isBorrowed = step.because[0] && factOf(step.because[0], 'keeper') === undefined;
   if (step.rule === rules.credentialAllowsUse && isBorrowed)
