@@ -61,7 +61,7 @@ test('invalid clusters are refused', async () => {
   await assert.rejects(create({ SubnetIds: ['nothing'] }), { name: 'ValidationException' });
 });
 
-test('members that the old SDK lacks are validated and returned', async () => {
+test('the newer members of a cluster are validated and returned', async () => {
   const call = rawCaller(server);
   const raw = (operation: string, input: object) =>
     call(operation, input, { service: 'cloudhsm', target: 'BaldrApiService' });

@@ -17,7 +17,7 @@ const root = (account: string) => `arn:aws:iam::${account}:root`;
 
 const keys = {
   payroll: { Origin: 'EXTERNAL', CreationDate: '2026-11-03T10:40:00Z' },
-  archive: { Origin: 'EXTERNAL', CreationDate: '2024-05-20T09:00:00Z', ValidTo: '2027-02-01T00:00:00Z' },
+  archive: { Origin: 'EXTERNAL', CreationDate: '2026-11-20T09:00:00Z', ValidTo: '2027-02-01T00:00:00Z' },
   shop: { Origin: 'AWS_KMS' },
   legacy: { Origin: 'AWS_KMS', KeyState: 'PendingDeletion', DeletionDate: '2027-01-08T00:00:00Z' },
   contracts: { Origin: 'EXTERNAL_KEY_STORE', CustomKeyStoreId: 'cks-0demo' },

@@ -31,6 +31,10 @@ const cases: Readonly<
   Record<string, readonly [statements: readonly unknown[], expected: readonly string[]]>
 > = {
   everybody: [[allow()], ['everybody']],
+  'everybody and one account': [
+    [allow(), allow({ Principal: { AWS: OTHER } })],
+    ['everybody', other],
+  ],
   'everybody, without a resource': [[allow({ Resource: undefined })], ['everybody']],
   'everybody but one account': [
     [allow({ Principal: undefined, NotPrincipal: { AWS: OTHER } })],
@@ -83,7 +87,11 @@ const cases: Readonly<
   ],
   'an identity of CloudFront': [
     [allow({ Principal: { AWS: 'arn:aws:iam::cloudfront:user/CloudFront Origin Access Identity E1' } })],
-    ['everybody?'],
+    ['the viewers of CloudFront?'],
+  ],
+  'CloudFront and an account': [
+    [allow({ Principal: { AWS: ['arn:aws:iam::cloudfront:user/E 1', OTHER] } })],
+    [other, 'the viewers of CloudFront?'],
   ],
   'any token of an issuer': [
     [allow({ ...github, ...when('StringEquals', 'token.example:aud', 'sts') })],
@@ -91,7 +99,7 @@ const cases: Readonly<
   ],
   "one customer's tokens": [
     [allow({ ...github, ...when('StringLike', 'token.example:sub', 'repo:acme/*') })],
-    [],
+    ['certain users of token.example?'],
   ],
 };
 

@@ -13,6 +13,7 @@ import {
   type Answers,
   keyArn,
   OTHER,
+  REGION,
   recordingWith,
   refuse,
   refuseEachCall,
@@ -167,6 +168,79 @@ test('each sign of the cheap way suffices, and without one the key is only impor
   assert.deepEqual([texts(report, 'cheap-way').length, texts(report, 'imported').length], [0, 2]);
 });
 
+test('a copy of the backup of a running cluster, a deleted backup and a much earlier one are no signs', async () => {
+  const backup = { BackupId: 'b', CreateTimestamp: '2026-11-03T11:05:00Z' };
+  for (const each of [
+    { ...backup, SourceCluster: 'running', SourceRegion: 'eu-west-1' },
+    { ...backup, ClusterId: 'gone', BackupState: 'DELETED' },
+    { ...backup, ClusterId: 'gone', CreateTimestamp: '2020-01-01T00:00:00Z' },
+  ]) {
+    const report = await reportWith({
+      'cloudtrail:LookupEvents': { Events: [] },
+      'cloudhsm:DescribeBackups': { Backups: [each] },
+      'cloudhsm:DescribeClusters': (_, region) => ({
+        Clusters: region === 'eu-west-1' ? [{ ClusterId: 'running', Hsms: [{}] }] : [],
+      }),
+    });
+    assert.deepEqual(texts(report, 'cheap-way'), []);
+  }
+});
+
+test('an account with only keys is not known, and its keys are still at risk', async () => {
+  const report = await reportWith({
+    ...oneKey({ Origin: 'AWS_KMS', KeyState: 'Disabled' }),
+    's3:ListBuckets': { Buckets: [] },
+  });
+  assert.deepEqual(
+    [runAwsCheck(report, { level: 'for-ever' }), runAwsCheck(report, { finding: 'key-at-risk' })],
+    [4, 3],
+  );
+});
+
+test('a bucket that everybody can list or write is public, which also fails the check for other accounts', async () => {
+  for (const Action of ['s3:ListBucket', 's3:PutObject']) {
+    const report = await reportWith({
+      ...oneKey({ Origin: 'AWS_KMS' }),
+      'iam:ListRoles': { Roles: [] },
+      's3:GetBucketPolicy': {
+        Policy: JSON.stringify({ Statement: { Effect: 'Allow', Principal: '*', Action } }),
+      },
+    });
+    assert.deepEqual(texts(report, 'public'), ['S3 bucket b is open to everybody by its policy.']);
+    assert.equal(runAwsCheck(report, { finding: 'other-accounts' }), 3);
+  }
+});
+
+test('an answer about access that lacks its field is not "none found", live or saved', async () => {
+  const recording = recordingWith({
+    ...oneKey({ Origin: 'AWS_KMS' }),
+    's3:GetBucketAcl': { Owner: { ID: 'me' } },
+  });
+  assert.equal(named(await reportOf(recording), 'b').access?.isComplete, false);
+  const damaged = (await recording.format()).replace('{"Volumes":[]}', '{"Volumes":"x"}');
+  assert.equal(runAwsCheck(await reportOf(Recording.parse(damaged)), { finding: 'unencrypted' }), 4);
+});
+
+test('a replica in a Region that was left out makes the level not known', async () => {
+  const answers = {
+    ...oneKey({ Origin: 'AWS_CLOUDHSM' }),
+    's3:ListBuckets': {
+      Buckets: [
+        { Name: 'b', BucketRegion: REGION },
+        { Name: 'copy', BucketRegion: 'us-east-1' },
+      ],
+    },
+  };
+  const replicated = {
+    ReplicationConfiguration: { Rules: [{ Destination: { Bucket: 'arn:aws:s3:::copy' } }] },
+  };
+  assert.equal((await reportOf(recordingWith(answers, [REGION]))).level, 'for-now');
+  assert.equal(
+    (await reportOf(recordingWith({ ...answers, 's3:GetBucketReplication': replicated }, [REGION]))).level,
+    'not-known',
+  );
+});
+
 test('earlier key material that expires puts the data at risk', async () => {
   const report = await reportWith({
     ...oneKey({ Origin: 'EXTERNAL', KeySpec: 'SYMMETRIC_DEFAULT' }),
@@ -182,7 +256,10 @@ test('grants, ACLs, replication and shared HSM backups are findings, and an unse
       MultiRegionConfiguration: { ReplicaKeys: [{ Arn: 'arn:aws:kms:us-east-1:1:key/k' }] },
     }),
     'kms:ListGrants': {
-      Grants: [{ GranteePrincipal: 'ec2.amazonaws.com', IssuingAccount: `arn:aws:iam::${OTHER}:root` }],
+      Grants: [
+        { GranteePrincipal: 'ec2.amazonaws.com', IssuingAccount: `arn:aws:iam::${OTHER}:root` },
+        { Constraints: { SourceArn: 'arn:aws:logs:r:777788889999:x' } },
+      ],
     },
     's3:GetBucketAcl': {
       Owner: { ID: 'me' },
@@ -205,6 +282,9 @@ test('grants, ACLs, replication and shared HSM backups are findings, and an unse
   assert.deepEqual(texts(report, 'public'), [
     'S3 bucket b may be open to everybody by its ACL (READ), if the block on public access is lifted.',
   ]);
+  assert.deepEqual(report.findings.find(({ arn }) => arn === keyArn('k'))?.evidence, [
+    'It is open to account 777788889999 by a grant.',
+  ]);
   assert.deepEqual(texts(report, 'other-accounts'), [
     `Key k is open to account ${OTHER} by a grant.`,
     `S3 bucket b is open to account ${OTHER} by replication.`,
@@ -219,7 +299,7 @@ test('grants, ACLs, replication and shared HSM backups are findings, and an unse
 
 test('all pages are read, and a failed or endless list keeps what arrived', async () => {
   const pages = (last: () => object): Answers => ({
-    'sns:GetTopicAttributes': { Attributes: {} },
+    'sns:GetTopicAttributes': { Attributes: { Policy: '{}' } },
     'sns:ListTopics': ({ NextToken }) =>
       NextToken ? last() : { Topics: [{ TopicArn: 'a' }], NextToken: 'more' },
   });

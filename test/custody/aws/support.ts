@@ -16,16 +16,21 @@ import { outsidersText } from '../../../src/custody/aws/render/words.ts';
 export const [OWN, OTHER, REGION] = ['111122223333', '444455556666', 'eu-central-1'];
 export const keyArn = (id: string): string => `arn:aws:kms:${REGION}:${OWN}:key/${id}`;
 
-export type Answers = { readonly [Name in CallName]?: object | ((input: Record<string, string>) => object) };
+export type Answers = {
+  readonly [Name in CallName]?: object | ((input: Record<string, string>, region: string) => object);
+};
 
 /** The demo's account, with some answers replaced. */
-export const recordingWith = (answers: Answers): Recording =>
-  new Recording(demoRecording().head, async (request) => {
-    const answer = answers[request.call];
-    return typeof answer === 'function'
-      ? answer(request.input as Record<string, string>)
-      : (answer ?? answerAsDemo(request));
-  });
+export const recordingWith = (answers: Answers, only: readonly string[] = []): Recording =>
+  new Recording(
+    { ...demoRecording().head, accounts: [{ id: OWN, partition: 'aws', home: REGION, only }] },
+    async (request) => {
+      const answer = answers[request.call];
+      return typeof answer === 'function'
+        ? answer(request.input as Record<string, string>, request.region)
+        : (answer ?? answerAsDemo(request));
+    },
+  );
 
 export const reportOf = async (recording: Recording): Promise<AwsReport> =>
   buildAwsReport(

@@ -1,7 +1,7 @@
 /** Examines real accounts. Only this file leads to AWS's SDK. */
 import { type AwsConnection, connectToAws } from '../../../custody/aws/collect/connection.ts';
 import { Recording, type SendToAws } from '../../../custody/aws/collect/recording.ts';
-import { type AccountSurvey, surveyAccount } from '../../../custody/aws/collect/survey.ts';
+import { type AccountSurvey, checkRegions, surveyAccount } from '../../../custody/aws/collect/survey.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { progressLine } from '../../progress.ts';
 
@@ -28,6 +28,7 @@ export async function examineLive(
   };
   const accounts = [...connections.values()].map(({ account }) => account);
   const recording = new Recording({ at: new Date().toISOString(), isDemo: false, accounts }, send);
+  await Promise.all(accounts.map((account) => checkRegions(recording, account))).finally(progress.end);
   const surveys: AccountSurvey[] = [];
   for (const { account, close } of connections.values())
     surveys.push(await surveyAccount(recording, account).finally(close).finally(progress.end));

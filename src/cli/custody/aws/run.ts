@@ -1,4 +1,4 @@
-import { access, readFile, writeFile } from 'node:fs/promises';
+import { access, open, readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { levelStyles } from '../../../core/levels.ts';
 import { leastPolicy, policyWarning } from '../../../custody/aws/collect/least-policy.ts';
@@ -31,8 +31,6 @@ export interface AwsOptions extends LiveOptions {
   readonly printPolicy?: true;
 }
 
-/** The files name an account's weak spots. */
-const PRIVATE = { mode: 0o600 };
 const PIPE_WIDTH = 100;
 
 export async function runAws(options: AwsOptions): Promise<void> {
@@ -48,13 +46,20 @@ export async function runAws(options: AwsOptions): Promise<void> {
     throw error instanceof RegionError ? new Failure(error.message, EXIT_USAGE) : error;
   });
   const report = buildAwsReport(recording.head, surveys);
-  if (options.save) await writeFile(options.save, await recording.format(), PRIVATE);
-  if (options.html) await writeFile(options.html, awsPage(report), PRIVATE);
-  if (options.csv) await writeFile(options.csv, awsCsv(report), PRIVATE);
+  if (options.save) await writePrivately(options.save, await recording.format());
+  if (options.html) await writePrivately(options.html, awsPage(report));
+  if (options.csv) await writePrivately(options.csv, awsCsv(report));
   if (options.json) printJson(report);
   else printLines(awsSummary(report, process.stdout.columns ?? PIPE_WIDTH, options.html));
   if (checks.size > 0) enforce(report, checks);
   else if (report.level && !report.isDemo) process.exitCode = levelStyles[report.level].exitCode;
+}
+
+/** The files name an account's weak spots, so only their owner may read them, even if they existed before. */
+async function writePrivately(path: string, text: string): Promise<void> {
+  await using file = await open(path, 'w', 0o600);
+  if ((await file.stat()).isFile()) await file.chmod(0o600);
+  await file.writeFile(text);
 }
 
 function requireCheck(text: string): AwsCheck {

@@ -68,7 +68,9 @@ function findingLines({ findings, mayHide }: AwsReport, width: number, lines: nu
   ] as const) {
     const kinds = findingKinds.filter((kind) => !byKind.has(kind) && mayHide.includes(kind) === isHidden);
     if (kinds.length > 0)
-      texts.push(`${words}: ${kinds.map((kind) => findingRows[kind].title.toLowerCase()).join('; ')}.`);
+      texts.push(
+        `${words}: ${kinds.map((kind) => findingRows[kind].title.replace(/^./, (first) => first.toLowerCase())).join('; ')}.`,
+      );
   }
   let spare = lines - texts.length;
   return texts.flatMap((text) => {

@@ -3,7 +3,20 @@ import { byType, defineKind, type FoundResource, keyOr, type Named } from './kin
 import { type Opening, policyOpenings, toAccounts, toEverybody, toParty } from './outsiders.ts';
 import type { Scope } from './scope.ts';
 
-const READS = ['s3:GetObject', 's3:GetObjectVersion', 's3:GetObjectVersionForReplication', 's3:PutObjectAcl'];
+const s3 = (...actions: readonly string[]) => actions.map((action) => `s3:${action}`);
+const OBJECT_READS = s3(
+  'GetObject',
+  'GetObjectVersion',
+  'GetObjectVersionForReplication',
+  'PutObjectAcl',
+  'PutObjectVersionAcl',
+);
+const BUCKET_READS = s3('ListBucket', 'ListBucketVersions', 'PutBucketAcl');
+/** These count only if everybody has them, because other accounts routinely deliver logs. */
+const WRITES = s3('PutObject', 'DeleteObject', 'DeleteObjectVersion');
+
+/** The Regions of the account's buckets, by name. */
+type OwnBuckets = ReadonlyMap<string | undefined, string>;
 
 export async function examineBuckets(home: Scope): Promise<readonly FoundResource[]> {
   // S3 names the Regions only if the request has a parameter.
@@ -14,11 +27,11 @@ export async function examineBuckets(home: Scope): Promise<readonly FoundResourc
       region: BucketRegion ?? (await locate(home, Name)),
     })),
   );
-  const { only } = home.account;
-  const names = new Set(Buckets.map(({ Name }) => Name));
+
+  const own = new Map(located.map(({ Name, region }) => [Name, region]));
   const found = [...Map.groupBy(located, ({ region }) => region)]
-    .filter(([region]) => only.length === 0 || only.includes(region))
-    .map(([region, buckets]) => bucketKind(buckets, names)(home.about(undefined, region)));
+    .filter(([region]) => home.examines(region))
+    .map(([region, buckets]) => bucketKind(buckets, own)(home.about(undefined, region)));
   return (await Promise.all(found)).flat();
 }
 
@@ -28,7 +41,7 @@ async function locate(home: Scope, Bucket: string | undefined): Promise<string> 
   return answer.LocationConstraint === 'EU' ? 'eu-west-1' : answer.LocationConstraint || 'us-east-1';
 }
 
-const bucketKind = (buckets: readonly { Name: string | undefined }[], own: ReadonlySet<string | undefined>) =>
+const bucketKind = (buckets: readonly { Name: string | undefined }[], own: OwnBuckets) =>
   defineKind({
     kind: 'S3 bucket',
     covers: 'new objects by default',
@@ -47,9 +60,14 @@ const bucketKind = (buckets: readonly { Name: string | undefined }[], own: Reado
 
 async function byPolicyOrAcl({ name: Bucket, arn, scope }: Named): Promise<readonly Opening[]> {
   const { Policy } = (await scope.call('s3:GetBucketPolicy', { Bucket })) ?? {};
-  const { Owner, Grants = [] } = (await scope.call('s3:GetBucketAcl', { Bucket })) ?? {};
-  const byPolicy = policyOpenings(scope, Policy, { arn: `${arn}/`, actions: READS });
-  const byAcl = Grants.flatMap(({ Grantee: { ID, URI = '' } = {}, Permission = 'a permission' }) => {
+  const { Owner, Grants } = (await scope.call('s3:GetBucketAcl', { Bucket })) ?? {};
+  scope.require(Grants, "A bucket's ACL");
+  const byPolicy = [
+    ...policyOpenings(scope, Policy, { arn: `${arn}/`, actions: OBJECT_READS }),
+    ...policyOpenings(scope, Policy, { arn, actions: BUCKET_READS }),
+    ...policyOpenings(scope, Policy, { arn: `${arn}/`, actions: WRITES }).filter(({ isPublic }) => isPublic),
+  ];
+  const byAcl = (Grants ?? []).flatMap(({ Grantee: { ID, URI = '' } = {}, Permission = 'a permission' }) => {
     const by = `its ACL (${Permission})`;
     if (/\/(?:All|Authenticated)Users$/.test(URI)) return toEverybody(by);
     return ID && ID !== Owner?.ID ? toParty(`the canonical user ${ID}`, by) : [];
@@ -68,14 +86,13 @@ async function byPolicyOrAcl({ name: Bucket, arn, scope }: Named): Promise<reado
   ];
 }
 
-async function byReplication(
-  { name, scope }: Named,
-  own: ReadonlySet<string | undefined>,
-): Promise<readonly Opening[]> {
+async function byReplication({ name, scope }: Named, own: OwnBuckets): Promise<readonly Opening[]> {
   const answer = await scope.call('s3:GetBucketReplication', { Bucket: name });
   return (answer?.ReplicationConfiguration?.Rules ?? []).flatMap(
     ({ Destination: { Bucket = '', Account } = {} }) => {
       const target = Bucket.split(':').at(-1);
+      if (!scope.examines(own.get(target) ?? scope.region))
+        scope.about(undefined).addGap('data', 'A bucket is replicated to a Region that was left out');
       if (Account) return toAccounts(scope, [Account], 'replication');
       return own.has(target)
         ? []

@@ -85,7 +85,7 @@ export const calls = {
   'kms:ListGrants': {
     topic: 'access',
     pages: byNextMarker,
-    keep: { Grants: [{ GranteePrincipal: text, IssuingAccount: text }] },
+    keep: { Grants: [{ GranteePrincipal: text, IssuingAccount: text, Constraints: { SourceArn: text } }] },
   },
 
   'cloudhsm:DescribeClusters': {
@@ -104,6 +104,7 @@ export const calls = {
           BackupState: text,
           ClusterId: text,
           SourceCluster: text,
+          SourceRegion: text,
           CreateTimestamp: time,
         },
       ],
@@ -234,7 +235,7 @@ export const calls = {
   'secretsmanager:ListSecrets': {
     topic: 'data',
     pages: byToken,
-    keep: { SecretList: [{ ARN: text, Name: text, KmsKeyId: text }] },
+    keep: { SecretList: [{ ARN: text, Name: text, KmsKeyId: text, PrimaryRegion: text }] },
   },
   'secretsmanager:ListSecretVersionIds': {
     topic: 'data',

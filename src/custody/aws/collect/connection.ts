@@ -3,6 +3,7 @@ import { AssumeRoleCommand, GetCallerIdentityCommand, STSClient } from '@aws-sdk
 import { fromIni } from '@aws-sdk/credential-provider-ini';
 import { NodeHttpHandler } from '@smithy/node-http-handler';
 import { messageOf } from '../../../core/errors.ts';
+import { isObject } from '../../../core/json.ts';
 import { TaskQueue } from '../../../core/task-queue.ts';
 import { clients, commands } from './commands.ts';
 import { type AwsAccount, type AwsRequest, errorName, type SendToAws } from './recording.ts';
@@ -58,13 +59,28 @@ export async function connectToAws(signIn: SignIn): Promise<AwsConnection> {
   try {
     const credentials = findCredentials(signIn, home);
     const config = (region: string) => ({ ...settings(signIn), credentials, region });
-    const { Account: id, Arn = '' } = await new STSClient(config(home)).send(new GetCallerIdentityCommand());
-    const partition = Arn.split(':')[1];
-    if (!id || !partition) throw new Error('STS named no account');
-    return { account: { id, partition, home, only: signIn.regions }, ...openClients(config) };
+    const account = { ...(await identify(new STSClient(config(home)))), home, only: signIn.regions };
+    return { account, ...openClients(config, account) };
   } catch (error) {
     throw new SignInError(explain(error, signIn, home), { cause: error });
   }
+}
+
+const AWS_HOST = /\.(?:amazonaws\.(?:com|com\.cn|eu)|api\.aws)$/;
+
+async function identify(sts: STSClient): Promise<Omit<AwsAccount, 'home' | 'only'>> {
+  let host = '';
+  sts.middlewareStack.add(
+    (next) => (call) => {
+      if (isObject(call.request)) host = String(call.request.hostname);
+      return next(call);
+    },
+    { step: 'finalizeRequest' },
+  );
+  const { Account: id, Arn = '' } = await sts.send(new GetCallerIdentityCommand());
+  const partition = Arn.split(':')[1];
+  if (!id || !partition) throw new Error('STS named no account');
+  return { id, partition, ...(!AWS_HOST.test(host) && { otherHost: host }) };
 }
 
 const configuredRegion = (signIn: SignIn): Promise<string> =>
@@ -106,7 +122,12 @@ function findCredentials(signIn: SignIn, region: string): Credentials {
     });
 }
 
-function openClients(config: (region: string) => object): Pick<AwsConnection, 'send' | 'close'> {
+function openClients(
+  config: (region: string) => object,
+  { otherHost }: AwsAccount,
+): Pick<AwsConnection, 'send' | 'close'> {
+  // Servers other than AWS rarely have a host name for each bucket.
+  const forcePathStyle = otherHost !== undefined;
   const open = new Map<string, { readonly client: Client; sent: number }>();
   const lanes = new TaskQueue();
   const send = ({ call, region, input }: AwsRequest) => {
@@ -114,7 +135,7 @@ function openClients(config: (region: string) => object): Pick<AwsConnection, 's
     const place = `${service} ${region}`;
     const entry = open.getOrInsertComputed(place, () => {
       // A queue's URL comes from an answer, and must not choose where signed requests go.
-      const own = { ...config(region), useQueueUrlAsEndpoint: false, forcePathStyle: hasOwnEndpoint() };
+      const own = { ...config(region), useQueueUrlAsEndpoint: false, forcePathStyle };
       return { client: new clients[service](own) as Client, sent: 0 };
     });
     const command = new (commands[call] as new (input: object) => unknown)(input);
@@ -129,10 +150,6 @@ function openClients(config: (region: string) => object): Pick<AwsConnection, 's
     },
   };
 }
-
-/** Servers other than AWS rarely have a host name for each bucket. */
-const hasOwnEndpoint = (): boolean =>
-  Boolean(process.env.AWS_ENDPOINT_URL_S3 || process.env.AWS_ENDPOINT_URL);
 
 function explain(error: unknown, { profile, role }: SignIn, region: string): string {
   const [name, message] = [errorName(error), messageOf(error).split('\n', 1)[0] ?? ''];

@@ -1,4 +1,5 @@
 /** Examines CloudHSM, and CloudTrail's events about HSMs and imports. */
+import type { CallResult } from './calls.ts';
 import type { Access } from './keys.ts';
 import { policyOpenings } from './outsiders.ts';
 import type { Scope } from './scope.ts';
@@ -10,7 +11,7 @@ export interface HsmBackup {
   readonly region: string;
   readonly cluster: string;
   readonly created: string | undefined;
-  /** The state of its cluster, as far as this Region shows it. */
+
   readonly clusterIs: 'running' | 'emptied' | 'gone' | 'not known';
   readonly access: Access;
 }
@@ -26,42 +27,52 @@ export interface TrailEvent {
   readonly target: string;
 }
 
+type Backup = NonNullable<CallResult<'cloudhsm:DescribeBackups'>['Backups']>[number];
+
 export async function examineBackups(scope: Scope): Promise<readonly HsmBackup[]> {
-  const listing = scope.about(undefined);
-  const { Clusters = [] } = (await listing.call('cloudhsm:DescribeClusters', {})) ?? {};
   const { Backups = [] } = (await scope.call('cloudhsm:DescribeBackups', {})) ?? {};
-  const stateOf = (id: string): HsmBackup['clusterIs'] => {
-    const cluster = Clusters.find(({ ClusterId, State }) => ClusterId === id && State !== 'DELETED');
-    if (cluster) return cluster.Hsms?.length ? 'running' : 'emptied';
-    return listing.isComplete ? 'gone' : 'not known';
-  };
   return Promise.all(
-    Backups.map(
-      async ({ BackupId: id = '', BackupArn, BackupState, ClusterId, SourceCluster, CreateTimestamp }) => {
-        const arn = BackupArn ?? scope.arn('cloudhsm', `backup/${id}`);
-        const cluster = ClusterId ?? SourceCluster ?? 'without a name';
-        const own = scope.about(arn);
-        const shared =
-          BackupState === 'READY'
-            ? await own.call('cloudhsm:GetResourcePolicy', { ResourceArn: arn })
-            : undefined;
-        const openings = policyOpenings(own, shared?.Policy, {
-          arn,
-          actions: ['cloudhsm:DescribeBackups', 'cloudhsm:CreateCluster'],
-        });
-        const place = { account: scope.account.id, region: scope.region };
-        return {
-          id,
-          arn,
-          ...place,
-          cluster,
-          created: CreateTimestamp,
-          clusterIs: stateOf(cluster),
-          access: { openings, isComplete: own.isComplete },
-        };
-      },
+    Backups.filter(({ BackupState }) => BackupState !== 'DELETED').map((backup) =>
+      examineBackup(scope, backup),
     ),
   );
+}
+
+async function examineBackup(regional: Scope, backup: Backup): Promise<HsmBackup> {
+  const id = backup.BackupId ?? '';
+  const arn = backup.BackupArn ?? regional.arn('cloudhsm', `backup/${id}`);
+  const scope = regional.about(arn);
+  const shared =
+    backup.BackupState === 'READY'
+      ? await scope.call('cloudhsm:GetResourcePolicy', { ResourceArn: arn })
+      : undefined;
+  const openings = policyOpenings(scope, shared?.Policy, {
+    arn,
+    actions: ['cloudhsm:DescribeBackups', 'cloudhsm:CreateCluster'],
+  });
+  // The cluster of a copy is in the Region of the original.
+  const cluster = backup.SourceCluster ?? backup.ClusterId ?? 'A cluster without a name';
+  return {
+    id,
+    arn,
+    account: scope.account.id,
+    region: scope.region,
+    cluster,
+    created: backup.CreateTimestamp,
+    clusterIs: await findState(scope.about(undefined, backup.SourceRegion), cluster),
+    access: { openings, isComplete: scope.isComplete },
+  };
+}
+
+async function findState(scope: Scope, id: string): Promise<HsmBackup['clusterIs']> {
+  if (!scope.examines(scope.region)) {
+    scope.addGap('hsms', 'An HSM backup was copied from a Region that was left out');
+    return 'not known';
+  }
+  const { Clusters = [] } = (await scope.call('cloudhsm:DescribeClusters', {})) ?? {};
+  const cluster = Clusters.find(({ ClusterId, State }) => ClusterId === id && State !== 'DELETED');
+  if (cluster) return cluster.Hsms?.length ? 'running' : 'emptied';
+  return scope.isComplete ? 'gone' : 'not known';
 }
 
 export async function lookUpEvents(scope: Scope): Promise<readonly TrailEvent[]> {

@@ -136,12 +136,13 @@ async function findRisk(scope: Scope, arn: string, key: Metadata): Promise<strin
 
 async function examineAccess(scope: Scope, arn: string): Promise<Access> {
   const { Policy } = (await scope.call('kms:GetKeyPolicy', { KeyId: arn, PolicyName: 'default' })) ?? {};
-  if (!Policy && scope.isComplete) scope.addGap('access', "A key's policy is missing");
+  scope.require(Policy, "A key's policy");
   const { Grants = [] } = (await scope.call('kms:ListGrants', { KeyId: arn, Limit: 100 })) ?? {};
-  // A grant to a service can hide its real grantee, whose account is then the issuer.
-  const grantees = Grants.flatMap(({ GranteePrincipal, IssuingAccount }) => [
-    GranteePrincipal,
-    IssuingAccount,
+  // A grant to a service can hide its real grantee, whose account is then the issuer's or the source's.
+  const grantees = Grants.flatMap((grant) => [
+    grant.GranteePrincipal,
+    grant.IssuingAccount,
+    grant.Constraints?.SourceArn,
   ]);
   const openings = [
     ...policyOpenings(scope, Policy, { arn, actions: KEY_USE }),

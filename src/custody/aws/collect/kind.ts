@@ -33,7 +33,8 @@ interface KindRow<Item> extends KindFacts {
   arn(name: string, scope: Scope, item: Item): string;
   /** The setting is undefined if a call failed, and `unknown` if a field is missing or has a new value. */
   key(item: Item, found: Named): Later<KeySetting | readonly KeySetting[] | undefined>;
-  openings?(item: Item, found: Named): Later<readonly Opening[]>;
+  /** It returns undefined if access depends only on what is not examined. */
+  openings?(item: Item, found: Named): Later<readonly Opening[] | undefined>;
 }
 
 export interface Named {
@@ -90,3 +91,7 @@ export function keyIf(isEncrypted: boolean | undefined, key: string | undefined)
 /** Reads an enum. A value that is not among the cases is not known. */
 export const byType = (type: string | undefined, cases: Readonly<Record<string, KeySetting>>): KeySetting =>
   (type !== undefined && Object.hasOwn(cases, type) && cases[type]) || 'unknown';
+
+/** Returns the `arn` of a row whose ARNs end in the prefix and the name. */
+export const arnOf = (service: string, prefix: string) => (name: string, scope: Scope) =>
+  scope.arn(service, prefix + name);

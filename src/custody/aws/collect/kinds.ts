@@ -1,10 +1,9 @@
-/** The kinds of resource that are listed by Region, one row each. buckets.ts has the row of S3. */
-import { byType, defineKind, type ExamineKind, type KeySetting, keyIf, keyOr, type Named } from './kind.ts';
-import { type Opening, policyOpenings, toAccounts, toEverybody } from './outsiders.ts';
+/** The kinds of resource that are listed by Region, one row each. buckets.ts and rds.ts have the rows of S3 and RDS. */
+import { arnOf, byType, defineKind, type ExamineKind, keyIf, keyOr, type Named } from './kind.ts';
+import { bySharing, type Opening, policyOpenings } from './outsiders.ts';
+import { rdsKinds } from './rds.ts';
 import type { Scope } from './scope.ts';
 
-const arnOf = (service: string, prefix: string) => (name: string, scope: Scope) =>
-  scope.arn(service, prefix + name);
 const itself = (name: string): string => name;
 
 const byPolicy = ({ arn, scope }: Named, policy: string | undefined, ...actions: readonly string[]) =>
@@ -13,36 +12,6 @@ const byPolicy = ({ arn, scope }: Named, policy: string | undefined, ...actions:
 /** These services also need a route through the network, which is not examined. */
 const ifReachable = (openings: readonly Opening[]): readonly Opening[] =>
   openings.map((opening) => ({ doubt: 'depending on the network', ...opening }));
-
-const bySharing = (scope: Scope, accounts: readonly (string | undefined)[]): readonly Opening[] => [
-  ...(accounts.includes('all') ? [toEverybody('sharing')] : []),
-  ...toAccounts(scope, accounts, 'sharing'),
-];
-
-interface RdsStorage {
-  readonly StorageEncryptionType?: string;
-  readonly StorageEncrypted?: boolean;
-  readonly Encrypted?: boolean;
-  readonly KmsKeyId?: string;
-}
-
-/** The flag is false under a key that RDS owns, so the type decides if there is one. */
-const rdsKey = ({
-  StorageEncryptionType: type,
-  StorageEncrypted,
-  Encrypted,
-  KmsKeyId,
-}: RdsStorage): KeySetting =>
-  type === undefined
-    ? keyIf(StorageEncrypted ?? Encrypted, KmsKeyId)
-    : byType(type, { none: 'none', 'sse-rds': 'aws-owned', 'sse-kms': keyOr(KmsKeyId, 'unknown') });
-
-const restorers = (
-  attributes: readonly { AttributeName?: string; AttributeValues?: readonly string[] }[] = [],
-) =>
-  attributes.flatMap(({ AttributeName, AttributeValues = [] }) =>
-    AttributeName === 'restore' ? AttributeValues : [],
-  );
 
 const queueAttributes = async (scope: Scope, QueueUrl: string) =>
   (await scope.call('sqs:GetQueueAttributes', { QueueUrl, AttributeNames: ['All'] }))?.Attributes;
@@ -79,50 +48,7 @@ export const regionalKinds: readonly ExamineKind[] = [
       );
     },
   }),
-  defineKind({
-    kind: 'RDS instance',
-    list: async (scope) => (await scope.call('rds:DescribeDBInstances', {}))?.DBInstances,
-    name: (instance) => instance.DBInstanceIdentifier,
-    arn: arnOf('rds', 'db:'),
-    key: rdsKey,
-  }),
-  defineKind({
-    kind: 'RDS cluster',
-    list: async (scope) => (await scope.call('rds:DescribeDBClusters', {}))?.DBClusters,
-    name: (cluster) => cluster.DBClusterIdentifier,
-    arn: arnOf('rds', 'cluster:'),
-    key: rdsKey,
-  }),
-  defineKind({
-    kind: 'RDS snapshot',
-    list: async (scope) => (await scope.call('rds:DescribeDBSnapshots', {}))?.DBSnapshots,
-    name: (snapshot) => snapshot.DBSnapshotIdentifier,
-    arn: arnOf('rds', 'snapshot:'),
-    key: rdsKey,
-    async openings({ SnapshotType }, { name, scope }) {
-      // An automated snapshot cannot be shared.
-      if (SnapshotType === 'automated') return [];
-      const answer = await scope.call('rds:DescribeDBSnapshotAttributes', { DBSnapshotIdentifier: name });
-      return bySharing(scope, restorers(answer?.DBSnapshotAttributesResult?.DBSnapshotAttributes));
-    },
-  }),
-  defineKind({
-    kind: 'RDS cluster snapshot',
-    list: async (scope) => (await scope.call('rds:DescribeDBClusterSnapshots', {}))?.DBClusterSnapshots,
-    name: (snapshot) => snapshot.DBClusterSnapshotIdentifier,
-    arn: arnOf('rds', 'cluster-snapshot:'),
-    key: rdsKey,
-    async openings({ SnapshotType }, { name, scope }) {
-      if (SnapshotType === 'automated') return [];
-      const answer = await scope.call('rds:DescribeDBClusterSnapshotAttributes', {
-        DBClusterSnapshotIdentifier: name,
-      });
-      return bySharing(
-        scope,
-        restorers(answer?.DBClusterSnapshotAttributesResult?.DBClusterSnapshotAttributes),
-      );
-    },
-  }),
+  ...rdsKinds,
   defineKind({
     kind: 'DynamoDB table',
     list: async (scope) => (await scope.call('dynamodb:ListTables', {}))?.TableNames,
@@ -163,6 +89,8 @@ export const regionalKinds: readonly ExamineKind[] = [
       const answer = await system.scope.call('elasticfilesystem:DescribeFileSystemPolicy', {
         FileSystemId: system.name,
       });
+      // Without a policy, the network alone decides.
+      if (answer && !answer.Policy) return undefined;
       return ifReachable(byPolicy(system, answer?.Policy, 'elasticfilesystem:ClientMount'));
     },
   }),
@@ -173,7 +101,9 @@ export const regionalKinds: readonly ExamineKind[] = [
         ?.SecretList,
     name: (secret) => secret.Name,
     arn: (name, scope, { ARN }) => ARN ?? scope.arn('secretsmanager', `secret:${name}`),
-    async key({ KmsKeyId }, { arn, scope }) {
+    async key({ KmsKeyId, PrimaryRegion }, { arn, scope }) {
+      if (PrimaryRegion && scope.account.only.length > 0)
+        scope.about(undefined).addGap('data', 'A secret has replicas, perhaps in a Region that was left out');
       const answer = await scope.call('secretsmanager:ListSecretVersionIds', {
         SecretId: arn,
         IncludeDeprecated: true,
@@ -229,15 +159,18 @@ export const regionalKinds: readonly ExamineKind[] = [
       const attributes = await topicAttributes(topic);
       return attributes && keyOr(attributes.KmsMasterKeyId, 'none');
     },
-    openings: async (_, topic) =>
-      byPolicy(
+    async openings(_, topic) {
+      const policy = (await topicAttributes(topic))?.Policy;
+      topic.scope.require(policy, "A topic's policy");
+      return byPolicy(
         topic,
-        (await topicAttributes(topic))?.Policy,
+        policy,
         'sns:Subscribe',
         'sns:Receive',
         'sns:AddPermission',
         'sns:SetTopicAttributes',
-      ),
+      );
+    },
   }),
   defineKind({
     kind: 'Log group',

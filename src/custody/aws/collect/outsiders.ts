@@ -53,6 +53,12 @@ export const toAccounts = (
 ): readonly Opening[] =>
   otherAccounts(scope, names).map((account) => toParty(`account ${account}`, by, doubt));
 
+/** Returns the openings of a snapshot that is shared with these accounts, or with `all`. */
+export const bySharing = (scope: Scope, accounts: readonly (string | undefined)[]): readonly Opening[] => [
+  ...(accounts.includes('all') ? [toEverybody('sharing')] : []),
+  ...toAccounts(scope, accounts, 'sharing'),
+];
+
 const accountIn = (name: string): string | undefined =>
   /^(?:arn:[^:$]*:[^:$]*:[^:$]*:)?(\d{12})(?::|$)/.exec(name)?.[1];
 
@@ -82,14 +88,13 @@ export function policyOpenings(scope: Scope, text: string | undefined, guarded: 
     (each, index) => read[index] || (isObject(each) && each.Effect === 'Deny'),
   );
   const ignoredDeny = isUnderstood && read.includes(undefined) && { doubt: 'depending on a Deny' };
-  const found = [
+  return [
     ...callerOpenings(scope, statements, guarded).map((opening) => ({ ...ignoredDeny, ...opening })),
     ...statements
       .filter(({ effect }) => effect === 'Allow')
       .flatMap((each) => delegatedOpenings(scope, each)),
     ...(isUnderstood ? [] : [toEverybody(BY_POLICY, 'which has a statement that is not understood')]),
   ];
-  return [...new Map(found.map((opening) => [JSON.stringify(opening), opening])).values()];
 }
 
 /** An Allow counts whichever resource it names, because some services need none. */
@@ -111,9 +116,15 @@ const CLOUDFRONT = 'cloudfront.amazonaws.com';
 
 /** An origin access identity has an ARN without an account, which our parser refuses. */
 function renameCloudFront(name: string, value: unknown): unknown {
-  if (name !== 'Principal' || !isObject(value) || Object.keys(value).join() !== 'AWS') return value;
+  if (name !== 'Principal' || !isObject(value)) return value;
   const isIdentity = (arn: unknown) => typeof arn === 'string' && /^arn:[\w-]+:iam::cloudfront:/.test(arn);
-  return [value.AWS].flat().every(isIdentity) ? { Service: CLOUDFRONT } : value;
+  const names = [value.AWS].flat();
+  if (!names.some(isIdentity)) return value;
+  return {
+    ...value,
+    AWS: names.filter((arn) => !isIdentity(arn)),
+    Service: [value.Service ?? [], CLOUDFRONT].flat(),
+  };
 }
 
 function coversAny({ action }: Statement, actions: readonly string[]): boolean {
@@ -158,7 +169,7 @@ function callerOpenings(
       ? toParty('the accounts of an organization', BY_POLICY, doubt)
       : toEverybody(BY_POLICY, doubt),
   );
-  if (strangers.some(({ doubt }) => doubt === undefined)) return strangers;
+
   const named = statements.flatMap(({ principal, conditions }) => [
     ...(principal?.values ?? []).map(({ name }) => name),
     ...conditions.flatMap(({ values }) => values),
@@ -207,12 +218,20 @@ function delegatedOpenings(scope: Scope, { principal, conditions }: Statement): 
   return (principal?.values ?? []).flatMap(({ kind, name }) => {
     if (kind === 'CanonicalUser')
       return [toParty(`the canonical user ${name}`, BY_POLICY, 'unless it is yours')];
-    if (name === CLOUDFRONT) return [toEverybody('CloudFront', 'depending on the distribution')];
     if (kind === 'Service') {
       const sources = conditions.filter(({ key }) => NAMES_ACCOUNT.test(key)).flatMap(({ values }) => values);
-      return toAccounts(scope, sources, BY_POLICY, `through ${name}`);
+      const viewers =
+        name === CLOUDFRONT
+          ? [toParty('the viewers of CloudFront', BY_POLICY, 'depending on the distribution')]
+          : [];
+      return [...toAccounts(scope, sources, BY_POLICY, `through ${name}`), ...viewers];
     }
-    if (kind !== 'Federated' || name.includes(':saml-provider/') || conditions.some(limitsClaim)) return [];
-    return [toEverybody(BY_POLICY, `with any token of ${name.split(':oidc-provider/').at(-1)}`)];
+    if (kind !== 'Federated' || name.includes(':saml-provider/')) return [];
+    const issuer = name.split(':oidc-provider/').at(-1) ?? name;
+    if (!conditions.some(limitsClaim)) return [toEverybody(BY_POLICY, `with any token of ${issuer}`)];
+    // An issuer of EKS serves one cluster, whose workloads get their roles in this way.
+    return issuer.startsWith('oidc.eks.')
+      ? []
+      : [toParty(`certain users of ${issuer}`, BY_POLICY, 'unless they are yours')];
   });
 }

@@ -15,6 +15,8 @@ export interface AwsAccount {
   readonly home: string;
   /** The Regions that the user chose. If there are none, all enabled Regions are examined. */
   readonly only: readonly string[];
+  /** The host that answered, if it is not one of AWS. */
+  readonly otherHost?: string;
 }
 
 export interface AwsRequest {
@@ -82,8 +84,10 @@ export class Recording {
     const send = this.#send;
     if (send) return this.#replies.getOrInsertComputed(identify(request), () => fetchPages(send, request));
     const saved = await this.#replies.get(identify(request));
-    const output = keepFields(callRow(request.call).keep, saved?.output);
-    const error = saved?.error ?? (output === undefined ? 'NotRecorded' : undefined);
+    const { keep, absent, mayBeEmpty } = callRow(request.call);
+    const output = keepFields(keep, saved?.output);
+    const isAnswer = isObject(output) && (absent || mayBeEmpty || Object.keys(output).length > 0);
+    const error = saved?.error ?? (isAnswer ? undefined : 'NotRecorded');
     return { output, ...(error !== undefined && { error }) };
   }
 
@@ -112,7 +116,9 @@ function parseHead({ at, isDemo, accounts }: Record<string, unknown>): Recording
 const isAccount = (value: unknown): value is AwsAccount =>
   isObject(value) &&
   Array.isArray(value.only) &&
-  [value.id, value.partition, value.home, ...value.only].every((text) => typeof text === 'string');
+  [value.id, value.partition, value.home, value.otherHost ?? '', ...value.only].every(
+    (text) => typeof text === 'string',
+  );
 
 async function fetchPages(send: SendToAws, request: AwsRequest): Promise<AwsReply> {
   const { keep, pages, absent, mayBeEmpty } = callRow(request.call);

@@ -37,6 +37,9 @@ export class Scope {
   /** The accounts of one report count as one owner's. */
   isOwn = (account: string): boolean => this.#recording.head.accounts.some(({ id }) => id === account);
 
+  examines = (region: string): boolean =>
+    this.account.only.length === 0 || this.account.only.includes(region);
+
   /** Returns a scope whose gaps concern the given key or resource, and whose `isComplete` starts as true. */
   about = (arn: string | undefined, region = this.region): Scope =>
     new Scope(this.#recording, this.#gaps, this.account, region, arn);
@@ -57,6 +60,11 @@ export class Scope {
     });
     if (error !== undefined) this.addGap(callRow(call).topic, `${call} failed with ${error}`);
     return output as CallResult<Name> | undefined;
+  }
+
+  /** Records a gap if an answer lacks a field that says who has access, unless its call has failed. */
+  require(field: unknown, what: string): void {
+    if (field === undefined && this.#isComplete) this.addGap('access', `${what} is missing`);
   }
 
   addGap(topic: Topic, reason: string): void {

@@ -18,6 +18,7 @@ export interface AwsRole {
 
 export interface AccountSurvey {
   readonly id: string;
+  readonly otherHost: string | undefined;
   readonly regions: readonly string[];
   /** The enabled Regions that the user left out. */
   readonly skipped: readonly string[];
@@ -51,6 +52,7 @@ export async function surveyAccount(recording: Recording, account: AwsAccount): 
   ]);
   return {
     id: account.id,
+    otherHost: account.otherHost,
     regions,
     skipped,
     keys,
@@ -60,6 +62,11 @@ export async function surveyAccount(recording: Recording, account: AwsAccount): 
     resources: resources.flat(),
     gaps,
   };
+}
+
+/** Rejects with RegionError. Its call is recorded, so `surveyAccount` does not repeat it. */
+export async function checkRegions(recording: Recording, account: AwsAccount): Promise<void> {
+  await chooseRegions(new Scope(recording, [], account, account.home));
 }
 
 async function chooseRegions(home: Scope): Promise<Pick<AccountSurvey, 'regions' | 'skipped'>> {
@@ -83,7 +90,7 @@ async function examineRoles(home: Scope): Promise<readonly AwsRole[]> {
   const { Roles = [] } = (await home.call('iam:ListRoles', { MaxItems: 1000 })) ?? {};
   return Roles.map(({ Arn: arn = '', RoleName: name = arn, AssumeRolePolicyDocument: encoded }) => {
     const scope = home.about(arn);
-    if (!encoded) scope.addGap('access', "A role's trust policy is missing");
+    scope.require(encoded, "A role's trust policy");
     // IAM encodes the policy as in a URL.
     const openings = policyOpenings(scope, encoded && decodePercents(encoded), { arn, actions: ASSUME });
     return { name, arn, account: home.account.id, access: { openings, isComplete: scope.isComplete } };

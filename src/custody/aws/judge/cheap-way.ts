@@ -9,48 +9,65 @@ import { type AwsKey, keyIdOf } from '../collect/keys.ts';
 export interface CheapWaySigns {
   /** A phrase that follows the key's name, and names the cluster that fits best. */
   readonly summary: string;
-  /** Whether the dates agree. Otherwise, only an imported key and an emptied cluster were found. */
+  /** Whether the dates agree. Otherwise they only allow that the key comes from the cluster. */
   readonly isStrong: boolean;
   readonly evidence: readonly string[];
 }
 
 const CLOSE_DAYS = 7;
-const daysBetween = (a: string, b: string): number => Math.abs(Date.parse(a) - Date.parse(b)) / 86_400_000;
+const days = (time: string): number => Date.parse(time) / 86_400_000;
 const minute = (time: string): string => `${time.slice(0, 16).replace('T', ' ')} UTC`;
 
-/** Returns undefined if there is no sign but the import itself. */
-export function findCheapWay(
-  key: AwsKey,
+/** Returns a function that finds the signs for an imported key, or undefined if there is none but the import. */
+export function cheapWayFinder(
   backups: readonly HsmBackup[],
   events: readonly TrailEvent[],
-): CheapWaySigns | undefined {
-  const imports = events.filter(
-    ({ name, target }) => name === 'ImportKeyMaterial' && keyIdOf(target) === keyIdOf(key.arn),
+): (key: AwsKey) => CheapWaySigns | undefined {
+  const imports = Map.groupBy(
+    events.filter(({ name }) => name === 'ImportKeyMaterial'),
+    ({ target }) => keyIdOf(target),
   );
-  const dates = [key.created ?? [], imports.map(({ time }) => time)].flat();
-  const distance = ({ created }: HsmBackup) =>
-    Math.min(...dates.map((date) => (created ? daysBetween(date, created) : Infinity)), 1e9);
-  const sequence = imports.map((each) => findSequence(each, events)).find((each) => each !== undefined);
-  const [backup] = backups
-    .filter(({ clusterIs }) => clusterIs === 'emptied' || clusterIs === 'gone')
-    .filter(({ cluster }) => sequence === undefined || cluster === sequence.cluster)
-    .sort((a, b) => distance(a) - distance(b));
-  const cluster = sequence?.cluster ?? backup?.cluster;
-  if (cluster === undefined) return undefined;
-  const isClose = backup !== undefined && distance(backup) <= CLOSE_DAYS;
-  const evidence = [
-    ...(backup ? describeBackup(backup, isClose) : []),
-    ...(sequence?.steps ?? imports.slice(0, 1)).map(
-      ({ name, time, by }) => `${minute(time)}: ${name}, by ${by}.`,
-    ),
-  ];
-  const isStrong = isClose || sequence !== undefined;
-  const summary = !isStrong
-    ? `is imported, and ${cluster} has a backup but no HSM, though the dates do not agree`
-    : isClose
-      ? `was imported within days of a backup of ${cluster}, which has no HSM now`
-      : `was imported during the short life of an HSM of ${cluster}`;
-  return { summary, isStrong, evidence };
+  const lives = hsmLives(events);
+  const emptied = backups.filter(({ clusterIs }) => clusterIs === 'emptied' || clusterIs === 'gone');
+  return (key) => {
+    const own = imports.get(keyIdOf(key.arn)) ?? [];
+    const steps = findSequence(own, lives);
+    const cluster = steps?.[0]?.target;
+    const dates = [key.created ?? [], own.map(({ time }) => time)].flat().map(days);
+    const match = closestBackup(
+      emptied.filter((each) => cluster === undefined || each.cluster === cluster),
+      dates,
+    );
+    const isClose = match !== undefined && match.distance <= CLOSE_DAYS;
+    const evidence = [
+      ...(match ? describeBackup(match.backup, isClose) : []),
+      ...(steps ?? own.slice(0, 1)).map(({ name, time, by }) => `${minute(time)}: ${name}, by ${by}.`),
+    ];
+    const signs = (isStrong: boolean, summary: string) => ({ summary, isStrong, evidence });
+    if (isClose)
+      return signs(
+        true,
+        `was imported within days of a backup of ${match.backup.cluster}, which has no HSM now`,
+      );
+    if (steps) return signs(true, `was imported during the short life of an HSM of ${cluster}`);
+    return (
+      match && signs(false, `is imported, and may come from ${match.backup.cluster}, which has no HSM now`)
+    );
+  };
+}
+
+/** An HSM is backed up when it is deleted, so a backup from long before the key's creation is no sign. */
+function closestBackup(backups: readonly HsmBackup[], dates: readonly number[]) {
+  const fitting = backups.flatMap((backup) => {
+    const made = backup.created === undefined ? undefined : days(backup.created);
+    if (made === undefined || dates.length === 0) return { backup, distance: Number.MAX_VALUE };
+    if (dates.every((date) => date - made > CLOSE_DAYS)) return [];
+    return {
+      backup,
+      distance: dates.reduce((least, date) => Math.min(least, Math.abs(date - made)), Infinity),
+    };
+  });
+  return fitting.sort((a, b) => a.distance - b.distance)[0];
 }
 
 const describeBackup = (
@@ -58,18 +75,32 @@ const describeBackup = (
   isClose: boolean,
 ): readonly string[] => [
   `${cluster} ${clusterIs === 'gone' ? 'is gone' : 'has no HSM'}, but its backup ${id} remains in ${region} of account ${account}.`,
-  `The backup was ${isClose ? '' : 'not '}made within ${CLOSE_DAYS} days of the key's creation or import.`,
+  isClose
+    ? `The backup was made within ${CLOSE_DAYS} days of the key's creation or import.`
+    : 'The dates neither confirm nor exclude a connection.',
 ];
 
-/** Finds an HSM that was created shortly before the import, and deleted shortly after it. */
-function findSequence(imported: TrailEvent, events: readonly TrailEvent[]) {
-  const near = events
-    .filter(({ time }) => daysBetween(time, imported.time) <= CLOSE_DAYS)
-    .sort((a, b) => daysBetween(a.time, imported.time) - daysBetween(b.time, imported.time));
-  const deleted = near.find(({ name, time }) => name === 'DeleteHsm' && time >= imported.time);
-  if (deleted === undefined) return undefined;
-  const created = near.find(
-    ({ name, time, target }) => name === 'CreateHsm' && target === deleted.target && time <= imported.time,
-  );
-  return created && { cluster: deleted.target, steps: [created, imported, deleted] };
+type HsmLife = readonly [created: TrailEvent, deleted: TrailEvent];
+
+/** Pairs each DeleteHsm with the latest CreateHsm of its cluster, if that was at most two weeks earlier. */
+function hsmLives(events: readonly TrailEvent[]): readonly HsmLife[] {
+  const latest = new Map<string, TrailEvent>();
+  const inOrder = events.toSorted((a, b) => days(a.time) - days(b.time));
+  return inOrder.flatMap((event): readonly HsmLife[] => {
+    if (event.name === 'CreateHsm') latest.set(event.target, event);
+    const created = event.name === 'DeleteHsm' ? latest.get(event.target) : undefined;
+    return created && days(event.time) - days(created.time) <= 2 * CLOSE_DAYS ? [[created, event]] : [];
+  });
+}
+
+/** Finds an import during the life of such an HSM, and returns the three events. */
+function findSequence(
+  imports: readonly TrailEvent[],
+  lives: readonly HsmLife[],
+): readonly TrailEvent[] | undefined {
+  for (const [created, deleted] of lives) {
+    const imported = imports.find(({ time }) => created.time <= time && time <= deleted.time);
+    if (imported) return [created, imported, deleted];
+  }
+  return undefined;
 }

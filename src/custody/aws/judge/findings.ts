@@ -3,7 +3,7 @@ import type { Topic } from '../collect/calls.ts';
 import type { Access } from '../collect/keys.ts';
 import type { Opening } from '../collect/outsiders.ts';
 import type { AccountSurvey } from '../collect/survey.ts';
-import { findCheapWay } from './cheap-way.ts';
+import { cheapWayFinder } from './cheap-way.ts';
 import type { AwsInventory, JudgedKey, JudgedResource } from './inventory.ts';
 
 export const findingKinds = [
@@ -26,9 +26,9 @@ interface FindingRow {
 
 export const findingRows: Readonly<Record<FindingKind, FindingRow>> = {
   'cheap-way': {
-    title: 'Signs of the cheap way',
-    why: 'A key that is made in CloudHSM, exported, and imported into KMS saves the price of the HSMs, and loses their protection: KMS has the key material. No API says where imported material came from, so this is evidence, not proof.',
-    next: 'Find out where the key came from. If it must stay in HSMs, move the data to a key in a key store.',
+    title: 'Signs of keys exported from CloudHSM',
+    why: 'The cheap way is to make a key in CloudHSM, export it, and import it into KMS. That saves the price of the HSMs, and loses their protection: KMS has the key material. No API says where imported material came from, so this is evidence, not proof.',
+    next: 'Find out where the imported key came from. If it must stay in HSMs, move the data to a key store.',
     needs: ['keys', 'hsms'],
   },
   imported: {
@@ -70,13 +70,14 @@ export interface AwsFinding {
   /** One sentence, which begins with its name. */
   readonly text: string;
   readonly evidence: readonly string[];
+  /** Whether it may turn out to be harmless. Such findings come last in their kind. */
+  readonly isDoubtful: boolean;
   /** The resources under it, if it is a key. */
   readonly data: readonly { readonly name: string; readonly arn: string }[];
 }
 
-interface Weighted extends AwsFinding {
-  readonly isDoubtful: boolean;
-}
+/** These kinds have no key by default, and often nothing to hide. They must not bury a database. */
+const OFTEN_PLAIN = ['SSM parameter', 'SNS topic'];
 
 export const resourceName = ({ kind, name }: JudgedResource): string => `${kind} ${name}`;
 
@@ -93,8 +94,9 @@ export function collectFindings(
   const under = (...arns: readonly string[]) =>
     arns.flatMap((key) => byKey.get(key) ?? []).map(({ name, arn }) => ({ name, arn }));
 
-  const ofImport = (key: JudgedKey): Weighted => {
-    const signs = findCheapWay(key, backups, events);
+  const findCheapWay = cheapWayFinder(backups, events);
+  const ofImport = (key: JudgedKey): AwsFinding => {
+    const signs = findCheapWay(key);
     const about = { arn: key.arn, data: under(key.arn), isDoubtful: signs?.isStrong === false };
     if (signs === undefined)
       return { ...about, kind: 'imported', text: `Key ${key.name} is imported.`, evidence: [] };
@@ -106,14 +108,15 @@ export function collectFindings(
     };
   };
   const plain = { evidence: [], data: [], isDoubtful: false };
-  const found: Weighted[] = [
+  const found: AwsFinding[] = [
     ...keys.filter(({ protection }) => protection === 'imported').map(ofImport),
     ...resources
       .filter(({ protection }) => protection === 'none')
       .map(
-        (each): Weighted => ({
+        (each): AwsFinding => ({
           ...plain,
           kind: 'unencrypted',
+          isDoubtful: OFTEN_PLAIN.includes(each.kind),
           arn: each.arn,
           text: `${resourceName(each)} has no key.`,
         }),
@@ -123,23 +126,21 @@ export function collectFindings(
     ...resources.flatMap((resource) => ofAccess(resourceName(resource), resource)),
     ...backups.flatMap((backup) => ofAccess(`HSM backup ${backup.id}`, backup)),
     ...surveys.flatMap(({ roles }) => roles).flatMap((role) => ofAccess(`Role ${role.name}`, role)),
-    ...keys
-      .filter(({ risk, arn }) => risk !== undefined && byKey.has(arn))
-      .map(
-        ({ arn, name, risk }): Weighted => ({
-          ...plain,
-          kind: 'key-at-risk',
-          arn,
-          text: `Key ${name} ${risk}.`,
-          data: under(arn),
-        }),
-      ),
+    ...keys.filter(({ risk }) => risk !== undefined).map((key) => ofRisk(key, under(key.arn))),
   ];
-  const rank = ({ kind, isDoubtful }: Weighted) => 2 * findingKinds.indexOf(kind) + Number(isDoubtful);
-  return found
-    .sort((a, b) => rank(a) - rank(b) || b.data.length - a.data.length)
-    .map(({ isDoubtful: _, ...finding }) => finding);
+  const rank = ({ kind, isDoubtful }: AwsFinding) => 2 * findingKinds.indexOf(kind) + Number(isDoubtful);
+  return found.sort((a, b) => rank(a) - rank(b) || b.data.length - a.data.length);
 }
+
+const ofRisk = ({ arn, name, risk }: JudgedKey, data: AwsFinding['data']): AwsFinding => ({
+  kind: 'key-at-risk',
+  arn,
+  text: `Key ${name} ${risk}.`,
+  evidence:
+    data.length > 0 ? [] : ['No examined resource names it, but older objects or other accounts may.'],
+  isDoubtful: data.length === 0,
+  data,
+});
 
 const describe = ({ to, by, doubt }: Opening): string =>
   doubt ? `may be open to ${to} by ${by}, ${doubt}` : `is open to ${to} by ${by}`;
@@ -148,13 +149,13 @@ function ofAccess(
   name: string,
   { arn, access }: { arn: string; access: Access | undefined },
   data: AwsFinding['data'] = [],
-): Weighted[] {
+): AwsFinding[] {
   const certainFirst =
     access?.openings.toSorted((a, b) => Number(Boolean(a.doubt)) - Number(Boolean(b.doubt))) ?? [];
   return [
     ...Map.groupBy(certainFirst, ({ isPublic }): FindingKind => (isPublic ? 'public' : 'other-accounts')),
   ].map(([kind, openings]) => {
-    const [first, ...others] = openings.map(describe);
+    const [first, ...others] = new Set(openings.map(describe));
     const isDoubtful = openings.every(({ doubt }) => doubt);
     return {
       kind,

@@ -37,7 +37,7 @@ const guardrail = {
   ],
 };
 
-export const priceNote = `Prices are AWS's list prices for us-east-1 of ${prices.key.read}, without requests. Check them before you decide.`;
+export const priceNote = `Prices are AWS's list prices for us-east-1 of ${prices.key.read}, without requests. That of an HSM is as others quote it. Check them before you decide.`;
 
 export const remedies = (): readonly AwsRemedy[] => [
   {

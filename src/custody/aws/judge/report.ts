@@ -13,8 +13,8 @@ import { awsStatements, type DatedFact, lawFacts, neverExamined } from './source
 export interface AwsReport extends AwsInventory {
   readonly at: string;
   readonly isDemo: boolean;
-  readonly accounts: readonly Pick<AccountSurvey, 'id' | 'regions' | 'skipped'>[];
-  /** Whether AWS can technically read the worst protected data. It is absent if the accounts have no data. */
+  readonly accounts: readonly Pick<AccountSurvey, 'id' | 'otherHost' | 'regions' | 'skipped'>[];
+  /** Whether AWS can technically read the worst protected data. It is absent if the accounts have no data and no keys. */
   readonly level?: Level;
   readonly protections: Readonly<Record<Protection, ProtectionWords>>;
   readonly findings: readonly AwsFinding[];
@@ -37,7 +37,7 @@ export function buildAwsReport({ at, isDemo }: RecordingHead, surveys: readonly 
   return {
     at,
     isDemo,
-    accounts: surveys.map(({ id, regions, skipped }) => ({ id, regions, skipped })),
+    accounts: surveys.map(({ id, otherHost, regions, skipped }) => ({ id, otherHost, regions, skipped })),
     ...(level && { level }),
     findings: collectFindings(inventory, surveys),
     mayHide: findingKinds.filter((kind) => findingRows[kind].needs.some((topic) => topics.has(topic))),
@@ -53,9 +53,12 @@ export function buildAwsReport({ at, isDemo }: RecordingHead, surveys: readonly 
 const canHideData = ({ topic, arn }: Gap): boolean => topic === 'data' && arn === undefined;
 
 /** Data that is not known may be the worst, so it must not leave the whole at "Yes, for now". */
-function overallLevel({ resources, gaps }: AwsInventory): Level | undefined {
+function overallLevel({ resources, keys, gaps }: AwsInventory): Level | undefined {
   const found = new Set(resources.map(({ possible }) => possible));
-  if (gaps.some(canHideData)) found.add('not-known');
+  // An account that has only keys keeps them for data elsewhere.
+  const hasOnlyKeys =
+    resources.length === 0 && (keys.length > 0 || gaps.some(({ topic }) => topic === 'keys'));
+  if (hasOnlyKeys || gaps.some(canHideData)) found.add('not-known');
   return (['for-ever', 'not-known', ...levels] as const).find((level) => found.has(level));
 }
 
@@ -91,6 +94,12 @@ export function parseAwsCheck(text: string): AwsCheck | undefined {
   return finding ? { finding } : level && { level };
 }
 
+/** A check also fails on the worse case of its kind, so that making things worse cannot pass it. */
+const worseKinds: { readonly [Kind in FindingKind]?: FindingKind } = {
+  imported: 'cheap-way',
+  'other-accounts': 'public',
+};
+
 /** Returns 3 if the condition holds, 4 if the report cannot exclude that, and otherwise 0. */
 export function runAwsCheck(report: AwsReport, check: AwsCheck): 0 | 3 | 4 {
   const [holds, notKnown] = [levelStyles['for-ever'].exitCode, levelStyles['not-known'].exitCode];
@@ -99,9 +108,7 @@ export function runAwsCheck(report: AwsReport, check: AwsCheck): 0 | 3 | 4 {
       return holds;
     return report.level !== undefined && failsLimit(report.level, check.level) ? notKnown : 0;
   }
-  // A key with signs of the cheap way is an imported key too.
-  const kinds: readonly FindingKind[] =
-    check.finding === 'imported' ? ['cheap-way', 'imported'] : [check.finding];
+  const kinds = [check.finding, worseKinds[check.finding]];
   if (report.findings.some(({ kind }) => kinds.includes(kind))) return holds;
   return report.mayHide.includes(check.finding) ? notKnown : 0;
 }

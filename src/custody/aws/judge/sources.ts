@@ -82,8 +82,9 @@ export const neverExamined: readonly string[] = [
   'Encryption before AWS sees the data, and SSE-C. Both are invisible here, and only the first keeps AWS out.',
   "Single objects, messages and log events. A setting covers only new data, and a writer can override a bucket's default.",
   'Other services and kinds of resource, such as FSx, SageMaker, Redshift Serverless, machine images and S3 directory buckets.',
-  'Who in your own accounts can read, what a role may do once it is assumed, and who can sign in through your identity providers.',
+  'Who in your own accounts can read, what a role may do once it is assumed, and who can sign in through SAML or EKS.',
+  'Who can only write, delete or invoke, except for buckets that everybody can change.',
   "S3 access points, presigned URLs, Resource Access Manager, subscriptions, and what AWS's services do on behalf of others.",
-  'The sharing of EBS volumes, RDS instances and clusters, parameters, log groups, recovery points, Redshift, EKS and ElastiCache.',
+  'The sharing of EBS volumes, RDS instances and clusters, parameters, log groups, recovery points, Redshift, EKS, ElastiCache, and EFS without a policy.',
   "The policies of your organization, and an account's block on public access. They can only close ways that are listed here.",
 ];

@@ -124,15 +124,23 @@ function findingsOfKind(report: AwsReport, kind: FindingKind): Html {
   const item = (finding: AwsFinding) =>
     html`${finding.text} ${dataText(finding, MOST_FINDINGS)}<br><code>${finding.arn}</code>${finding.evidence.length > 0 ? bullets(finding.evidence.slice(0, MOST_FINDINGS)) : ''}`;
   const more = found.length > MOST_FINDINGS ? [`The CSV has the other ${found.length - MOST_FINDINGS}.`] : [];
-  return html`<div class="card finding"><h3>${title}: ${mayHide ? 'at least ' : ''}${found.length}</h3><p class="soft">${why}</p>
+  return html`<div class="card finding"><h3>${title}: ${mayHide ? 'at least ' : ''}${found.length}</h3><p class="soft">${why}</p>${kind === 'unencrypted' ? unencryptedByKind(report) : ''}
 ${bullets([...found.slice(0, MOST_FINDINGS).map(item), ...more])}<p><b>Next:</b> ${next}</p></div>`;
+}
+
+function unencryptedByKind({ resources }: AwsReport): Html {
+  const byKind = Map.groupBy(
+    resources.filter(({ protection }) => protection === 'none'),
+    ({ kind }) => kind,
+  );
+  return html`<p>${[...byKind].map(([kind, all]) => `${kind}: ${all.length}.`).join(' ')}</p>`;
 }
 
 const remedyCard = ({ title, what, becomes, price, doesNotStop, page, policy }: AwsRemedy): Html =>
   html`<div class="card"><h3>${title}</h3><p>${what}</p>
 ${becomes ? html`<p>For data that is encrypted again, the answer becomes ${chip(becomes)}</p>` : ''}
 <p><b>Price:</b> ${price}.</p><p><b>Limits:</b> ${doesNotStop}</p>
-${page ? html`<code>${page}</code>` : ''}${policy ? html`<code>${JSON.stringify(policy)}</code>` : ''}</div>`;
+${page ? html`<p class="soft">Lockholm's documentation shows how, in ${page}.</p>` : ''}${policy ? html`<code>${JSON.stringify(policy)}</code>` : ''}</div>`;
 
 function gapsSection({ gaps, accounts, neverExamined }: AwsReport): Html {
   const rows = groupGaps(gaps).map(([reason, all]) => [

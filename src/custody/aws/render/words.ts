@@ -20,7 +20,8 @@ export function scopeText({ accounts, at, keys, resources }: AwsReport): string 
   const skipped = new Set(accounts.flatMap((account) => account.skipped));
   const who = accounts.length === 1 ? `Account ${accounts[0]?.id}` : count(accounts.length, 'account');
   const where = count(regions.size, 'Region') + (skipped.size > 0 ? ` (${skipped.size} left out)` : '');
-  return `${who}, ${where}, ${count(resources.length, 'resource')}, ${count(keys.length, 'key')}, ${at.slice(0, 10)}`;
+  const hosts = [...new Set(accounts.flatMap(({ otherHost }) => otherHost ?? []))];
+  return `${hosts.length > 0 ? `NOT AWS, but ${some(hosts, 1)}. ` : ''}${who}, ${where}, ${count(resources.length, 'resource')}, ${count(keys.length, 'key')}, ${at.slice(0, 10)}`;
 }
 
 export const answerWords = ({ level }: AwsReport): string =>
@@ -34,7 +35,10 @@ export function answerReason({ level, resources }: AwsReport): string {
   if (level === undefined) return 'The examined Regions have no resource of the examined kinds.';
   if (level === 'for-ever')
     return `AWS has the key, or needs none, for ${share(level)}. You would not notice if it read them.`;
-  if (level === 'not-known') return 'Not everything could be examined, so count it as yes.';
+  if (level === 'not-known')
+    return resources.length > 0
+      ? 'Not everything could be examined, so count it as yes.'
+      : 'No data was found, but there may be some, here or under these keys elsewhere.';
   return 'AWS cannot take the keys, but can use them, and its services see the plaintext. Older data may be under other keys.';
 }
 
@@ -46,8 +50,11 @@ export const dataText = ({ data }: AwsFinding, most: number): string =>
         most,
       )}.`;
 
-export function nextStep({ findings: [first], level, gaps }: AwsReport): string {
-  if (first) return findingRows[first.kind].next;
+export function nextStep({ findings, level, gaps }: AwsReport): string {
+  const [first] = findings;
+  const isUrgent =
+    first?.kind !== 'public' && findings.some(({ kind, isDoubtful }) => kind === 'public' && !isDoubtful);
+  if (first) return `${isUrgent ? 'Close what is open to everybody. ' : ''}${findingRows[first.kind].next}`;
   if (level === 'for-ever')
     return 'An external key store makes the answer "Yes, for now". Only encrypting before AWS sees the data makes it "No".';
   if (gaps.length > 0)

@@ -1,0 +1,77 @@
+/** The kinds of resource of RDS and Aurora. */
+import { arnOf, byType, defineKind, type ExamineKind, type KeySetting, keyIf, keyOr } from './kind.ts';
+import { bySharing, type Opening } from './outsiders.ts';
+import type { Scope } from './scope.ts';
+
+interface RdsStorage {
+  readonly StorageEncryptionType?: string;
+  readonly StorageEncrypted?: boolean;
+  readonly Encrypted?: boolean;
+  readonly KmsKeyId?: string;
+}
+
+/** The flag is false under a key that RDS owns, so the type decides if there is one. */
+const rdsKey = ({
+  StorageEncryptionType: type,
+  StorageEncrypted,
+  Encrypted,
+  KmsKeyId,
+}: RdsStorage): KeySetting =>
+  type === undefined
+    ? keyIf(StorageEncrypted ?? Encrypted, KmsKeyId)
+    : byType(type, { none: 'none', 'sse-rds': 'aws-owned', 'sse-kms': keyOr(KmsKeyId, 'unknown') });
+
+function byRestoring(
+  scope: Scope,
+  attributes: readonly { AttributeName?: string; AttributeValues?: readonly string[] }[] | undefined,
+): readonly Opening[] {
+  scope.require(attributes, "A snapshot's list of attributes");
+  return bySharing(
+    scope,
+    attributes?.find(({ AttributeName }) => AttributeName === 'restore')?.AttributeValues ?? [],
+  );
+}
+
+export const rdsKinds: readonly ExamineKind[] = [
+  defineKind({
+    kind: 'RDS instance',
+    list: async (scope) => (await scope.call('rds:DescribeDBInstances', {}))?.DBInstances,
+    name: (instance) => instance.DBInstanceIdentifier,
+    arn: arnOf('rds', 'db:'),
+    key: rdsKey,
+  }),
+  defineKind({
+    kind: 'RDS cluster',
+    list: async (scope) => (await scope.call('rds:DescribeDBClusters', {}))?.DBClusters,
+    name: (cluster) => cluster.DBClusterIdentifier,
+    arn: arnOf('rds', 'cluster:'),
+    key: rdsKey,
+  }),
+  defineKind({
+    kind: 'RDS snapshot',
+    list: async (scope) => (await scope.call('rds:DescribeDBSnapshots', {}))?.DBSnapshots,
+    name: (snapshot) => snapshot.DBSnapshotIdentifier,
+    arn: arnOf('rds', 'snapshot:'),
+    key: rdsKey,
+    async openings({ SnapshotType }, { name, scope }) {
+      // An automated snapshot cannot be shared.
+      if (SnapshotType === 'automated') return [];
+      const answer = await scope.call('rds:DescribeDBSnapshotAttributes', { DBSnapshotIdentifier: name });
+      return byRestoring(scope, answer?.DBSnapshotAttributesResult?.DBSnapshotAttributes);
+    },
+  }),
+  defineKind({
+    kind: 'RDS cluster snapshot',
+    list: async (scope) => (await scope.call('rds:DescribeDBClusterSnapshots', {}))?.DBClusterSnapshots,
+    name: (snapshot) => snapshot.DBClusterSnapshotIdentifier,
+    arn: arnOf('rds', 'cluster-snapshot:'),
+    key: rdsKey,
+    async openings({ SnapshotType }, { name, scope }) {
+      if (SnapshotType === 'automated') return [];
+      const answer = await scope.call('rds:DescribeDBClusterSnapshotAttributes', {
+        DBClusterSnapshotIdentifier: name,
+      });
+      return byRestoring(scope, answer?.DBClusterSnapshotAttributesResult?.DBClusterSnapshotAttributes);
+    },
+  }),
+];
