@@ -32,19 +32,24 @@ const dateIn = (ms: number): string => new Date(began + ms).toISOString();
 const ask = (Who: string, Subject: string) => call('lockholm:AskCustody', { Who, Subject });
 const COURT = 'Example Court (by legal order)';
 
+/** Reads every page, because a page ends after a fixed time even if it is empty. */
+async function changesInTrail(NextToken?: string): Promise<unknown[]> {
+  const LookupAttributes = [{ AttributeKey: 'ReadOnly', AttributeValue: 'false' }];
+  const page = await call('cloudtrail:LookupEvents', { LookupAttributes, NextToken });
+  return [...page.Events, ...(page.NextToken ? await changesInTrail(page.NextToken) : [])];
+}
+
 /** Returns everything that the tenant can read, without the traces of its own reading. */
 async function tenantView() {
   const report = JSON.parse((await call('lockholm:ReportCustody')).Report);
-  const trail = await call('cloudtrail:LookupEvents', {
-    LookupAttributes: [{ AttributeKey: 'ReadOnly', AttributeValue: 'false' }],
-  });
+  const trail = await changesInTrail();
   return {
     report: JSON.stringify(
       report,
       (name, value) => (['validAt', 'cost', 'endpoint'].includes(name) ? null : value),
       1,
     ),
-    trail: trail.Events,
+    trail,
     log: (await stage.log()).filter(({ Name }) => !/^(?:List|Get|Report|Lookup)/.test(Name)),
     usage: await call('kms:GetKeyLastUsage', { KeyId }),
     orders: await call('lockholm:ListOrders'),

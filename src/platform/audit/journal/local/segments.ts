@@ -102,6 +102,8 @@ export class SegmentFiles implements BlockSource {
 
   async blocksAt(segment: number, firsts: readonly number[]) {
     const places = (await this.places(segment)).filter(({ first }) => firsts.includes(first));
+    const span = (places.at(-1)?.end ?? 0) - (places[0]?.end ?? 0);
+    if (span <= BLOCK_PAGE.bytes) return this.#read(segment, places);
     return (await Array.fromAsync(places, (place) => this.#read(segment, [place]))).flat();
   }
 
