@@ -100,9 +100,10 @@ let byName: ReadonlyMap<string, Law> | undefined;
 
 /** Accepts a code, an English name or a common alias, in any case. Returns undefined for anything else. */
 export function parseLaw(text: string): Law | undefined {
-  const law = byCode.get(text);
+  // Other punctuation stays, so that `n/a` is not Namibia.
+  const law = byCode.get(text.trim().replaceAll('.', '').toUpperCase());
   if (law !== undefined) return law;
-  byName ??= new Map(allLaws.flatMap((law) => [law, ...namesOf(law)].map((name) => [normalize(name), law])));
+  byName ??= new Map(allLaws.flatMap((law) => namesOf(law).map((name) => [normalize(name), law])));
   return byName.get(normalize(text));
 }
 

@@ -31,16 +31,24 @@ export async function setUpOf(sources: Sources, account: AccountId): Promise<Set
   const { people, tenant, aliases, recorded, hosts } = await read(sources, account);
   const lawsOf = (parties: readonly string[]) =>
     people.each('law').flatMap(({ party, law }) => (parties.includes(party) ? (parseLaw(law) ?? []) : []));
-  const lawsOfAll = (parties: readonly string[]) =>
-    parties.every((party) => lawsOf([party]).length > 0) ? [...new Set(lawsOf(parties))] : [];
-  const company = (parties: readonly string[]) => ({ name: parties.join(' and '), laws: lawsOfAll(parties) });
-  const providers = people.each('provider').flatMap(({ party, host }) => (hosts.has(host) ? party : []));
-  const companies = [...new Set(providers)].filter((party) => !people.of('root').includes(party));
-  const ofOperator = lawsOfAll([OPERATOR]);
+  const ownOrOperators = (party: string) =>
+    lawsOf([party]).length > 0 ? lawsOf([party]) : lawsOf([OPERATOR]);
+  const union = (all: readonly (readonly Law[])[]) =>
+    all.every((laws) => laws.length > 0) ? [...new Set(all.flat())] : [];
+  const company = (parties: readonly string[]) => ({
+    name: parties.join(' and '),
+    laws: union(parties.map((party) => lawsOf([party]))),
+  });
+  const providers = people.each('provider').filter(({ host }) => hosts.has(host));
+  const declared = new Set(providers.map(({ host }) => host));
+  const isDeclared = declared.has(THIS) || declared.size === hosts.size - 1;
+  const companies = [...new Set(providers.map(({ party }) => party))].filter(
+    (party) => !people.of('root').includes(party),
+  );
   return {
     runBy: people.each('selfhosted').some((fact) => aliases.includes(fact.account)) ? 'you' : 'provider',
-    operatorLaws: ofOperator.length > 0 ? ofOperator : lawsOfAll(people.serversUser),
-    machine: companies.length > 0 ? company(companies) : providers.length > 0 ? 'own' : 'undeclared',
+    operatorLaws: union(people.operators.map(ownOrOperators)),
+    machine: !isDeclared ? 'undeclared' : companies.length > 0 ? company(companies) : 'own',
     yourLaws: [...new Set([...recorded, ...lawsOf([OWNER, tenant, ...aliases])])],
   };
 }

@@ -8,6 +8,7 @@ import { copyFile, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { callOperator } from '../../src/cli/operator-client.ts';
+import { rootArn } from '../../src/core/ids.ts';
 import { isSafe } from '../../src/core/levels.ts';
 import type { HsmCluster } from '../../src/custody/collect/hsm-facts.ts';
 import { createSealFile } from '../../src/engine/seal/file.ts';
@@ -167,6 +168,32 @@ test('confined staff may still have a session from before the custodians', async
     sessionKeyCreated: established + 1,
   };
   assert.equal(await staff(established + 1, { ...session, of: role }, renewed), 'for-now', 'it was renewed');
+});
+
+const germanFirm = [
+  declare('selfhosted', { account: ACCOUNT }),
+  declare('law', { party: 'owner', law: 'DE' }),
+];
+
+test('a declaration about the previous machine does not make this one your own', async () => {
+  await overwriteRow(kms.rows, 'account', ACCOUNT, { id: ACCOUNT, name: 'shop', created: 0 });
+  const on = (host: string) => ({ declared: [...germanFirm, declare('provider', { party: 'root', host })] });
+  assert.equal(await level('US government', on(HOST)), 'no');
+  assert.equal(await level('US government', on('previous')), 'for-ever');
+});
+
+test('custodians under a foreign law are not yours, even on your own server', async () => {
+  const abroad = ['ana', 'ben'].map((party) => declare('law', { party, law: 'US' }));
+  assert.equal(await level('US government', { declared: [...germanFirm, ownMachine, ...abroad] }), 'for-now');
+});
+
+test('another declared tenant is a stranger to your data', async () => {
+  const KeyId = (await kms.call('CreateKey')).KeyMetadata.Arn;
+  await kms.call('CreateGrant', { KeyId, GranteePrincipal: rootArn(OTHER_ACCOUNT), Operations: ['Decrypt'] });
+  for (const names of [['shop', 'partner'], ['partner']]) {
+    const declared = names.map((party) => declare('party', { party, kind: 'tenant', owner: 'tenant' }));
+    assert.equal(await level('strangers', { declared }, KeyId), 'for-now', names.join());
+  }
 });
 
 test('an emptied bucket counts until its objects have left the disk and all backups', async (t) => {

@@ -14,7 +14,7 @@ test('each of the 249 countries and territories, the EU and the EEA is found by 
 
 test('aliases name one law, and other regions none', () => {
   for (const name of ['USA', 'us', 'U.S.', 'the United States']) assert.equal(parseLaw(name), 'US');
-  for (const name of ['UN', 'ZZ', 'Bavaria', 'Germny', '', 'constructor'])
+  for (const name of ['UN', 'ZZ', 'Bavaria', 'Germny', 'n/a', '', 'constructor'])
     assert.equal(parseLaw(name), undefined);
 });
 

@@ -10,7 +10,7 @@
 import type { Account } from '../../platform/auth/accounts.ts';
 import { assumed, recorded, withBasis } from '../basis.ts';
 import { type Fact, type FactOf, type FactWithoutBasis, factsOfKind, OPERATOR, TENANT } from '../facts.ts';
-import { accountAliases, OWNER } from './names.ts';
+import { accountAliases, OWNER, outsiderParty } from './names.ts';
 import { machinesOf } from './nodes.ts';
 import type { People } from './people.ts';
 import type { Machine } from './sources.ts';
@@ -32,11 +32,17 @@ export function withSetUp(given: readonly Fact[], context: Context, owners: Owne
   const isNamed = ({ id, name }: Owners['accounts'][number]) =>
     people.each('selfhosted').find(({ account }) => accountAliases(id, name).includes(account));
   const selfHosted = owners.accounts.every(isNamed) ? owners.accounts.map(isNamed)[0] : undefined;
-  const facts = withOwnerAsTenant(given, people, owners).filter(({ fact }) => fact !== 'selfhosted');
+  const facts = withOwnerAsTenant(given, people, owners)
+    .filter(({ fact }) => fact !== 'selfhosted')
+    .map((fact) => (isOtherTenant(fact, owners) ? { ...fact, ...outsiderParty(fact.party) } : fact));
   const hosted = selfHosted || people.each('law').length > 0 ? hostingFacts(facts, context) : [];
   const all = [...(selfHosted ? runByOwner(facts, context, owners, selfHosted) : facts), ...hosted];
   return withInheritedLaws(all, people, owners);
 }
+
+/** A declared tenant is an outsider for the data of other tenants. */
+const isOtherTenant = (fact: Fact, { tenants }: Owners): fact is FactOf<'party'> =>
+  fact.fact === 'party' && fact.kind === 'tenant' && !tenants.includes(fact.party);
 
 /** An account that is declared as an outsider is the tenant itself where it owns the subject. */
 function withOwnerAsTenant(facts: readonly Fact[], people: People, owners: Owners): readonly Fact[] {
@@ -52,15 +58,28 @@ function withOwnerAsTenant(facts: readonly Fact[], people: People, owners: Owner
   });
 }
 
-/** "We run this server": the operator's people are the owner's, and the owner is root on its machines. */
+/**
+ * "We run this server": the operator's people are the owner's, and the owner is root on its machines. A custodian or a
+ * keeper of the seal who is declared under a foreign law stays apart, because an order to it would not reach the owner.
+ */
 function runByOwner(
   facts: readonly Fact[],
   { people, machine }: Context,
-  { tenants }: Owners,
+  { accounts, tenants }: Owners,
   declaration: FactOf<'selfhosted'>,
 ): readonly Fact[] {
-  const isOwn = ({ party, kind, owner }: FactOf<'party'>) =>
-    owner === OPERATOR && (kind === 'approver' || people.operators.includes(party));
+  const lawsOf = (parties: readonly string[]) =>
+    factsOfKind(facts, 'law').flatMap(({ party, law }) => (parties.includes(party) ? law : []));
+  const home = [
+    ...lawsOf([OPERATOR, OWNER, ...tenants, ...people.serversUser]),
+    ...accounts.flatMap(({ laws = [] }) => laws),
+  ];
+  const isAbroad = ({ party, kind }: FactOf<'party'>) =>
+    (kind === 'approver' || kind === 'keeper') && lawsOf([party]).some((law) => !home.includes(law));
+  const isOwn = (fact: FactOf<'party'>) =>
+    fact.owner === OPERATOR &&
+    (fact.kind === 'approver' || people.operators.includes(fact.party)) &&
+    !isAbroad(fact);
   const roots = machinesOf(machine).flatMap(({ host }) =>
     tenants.map((party): FactWithoutBasis => ({ fact: 'root', party, host })),
   );
@@ -79,7 +98,8 @@ function hostingFacts(facts: readonly Fact[], { people, machine }: Context): rea
   const kind = 'host-provider';
   const yours = factsOfKind(facts, 'party').flatMap(({ party, owner }) => (owner === TENANT ? party : []));
   const known = [
-    ...factsOfKind(facts, 'provider'),
+    // A declaration about another machine, such as the one before a move, says nothing about this one.
+    ...people.each('provider'),
     ...factsOfKind(facts, 'root').filter(
       ({ party, host }) => yours.includes(party) && machinesOf(machine).every((each) => each.host !== host),
     ),
@@ -90,10 +110,10 @@ function hostingFacts(facts: readonly Fact[], { people, machine }: Context): rea
   if (open.size === 0) return [];
   // A hosting company that is declared without any machine may have these.
   const untied = people.of(kind).filter((name) => known.every(({ party }) => party !== name));
-  const parties = untied.length > 0 ? untied : [kind];
+  const parties = [...new Set([kind, ...untied])];
   return withBasis(
     assumed('nobody declared whose machine this is, so it counts as rented'),
-    ...(parties.includes(kind) ? [{ fact: 'party', party: kind, kind, owner: kind } as const] : []),
+    { fact: 'party', party: kind, kind, owner: kind },
     ...[...open].flatMap((host) => parties.map((party) => ({ fact: 'provider', party, host }) as const)),
   );
 }

@@ -147,7 +147,7 @@ export class Collector {
       hsms,
     });
     const { facts: declared, atWorst, warnings } = checkDeclarations(declaredFacts(sources.declared), known);
-    const people = new People(declared);
+    const people = new People(declared, known.accounts.flat());
     const backups = [...recordedBackups, ...databaseHistory(machine, people, domainKeys, sources.now())];
     const accessPeriods = accessPeriodsOf(history, known);
     const proxies = await XksProxies.open(rows);

@@ -16,7 +16,7 @@ import {
   partyKinds,
   TENANT,
 } from '../facts.ts';
-import { FRONT, SEAL } from './names.ts';
+import { accountAliases, FRONT, SEAL } from './names.ts';
 import type { Machine } from './sources.ts';
 
 /** The roles that every server has. Their placeholders belong to the operator. */
@@ -27,14 +27,17 @@ export const UNNAMED = 'an unnamed ';
 /** Looks up parties in the declared facts. */
 export class People {
   readonly #declared: readonly Fact[];
+  readonly #accountNames: readonly string[];
   #named: readonly string[] | undefined;
 
-  constructor(declared: readonly Fact[]) {
+  /** `accountNames` has all names of all accounts. */
+  constructor(declared: readonly Fact[], accountNames: readonly string[] = []) {
     this.#declared = declared;
+    this.#accountNames = accountNames;
   }
 
   with(facts: readonly Fact[]): People {
-    return new People([...this.#declared, ...facts]);
+    return new People([...this.#declared, ...facts], this.#accountNames);
   }
 
   each<Name extends FactName>(name: Name): readonly FactOf<Name>[] {
@@ -90,12 +93,12 @@ export class People {
   owner = (party: string): string | undefined =>
     this.each('party').find((known) => known.party === party)?.owner;
 
-  /** Returns the tenant that has the account's id or name, else the only declared tenant, else a placeholder. */
+  /** Returns the tenant that has the account's id or name, else the only one if no other account has its name, else a placeholder. */
   tenantOf(account: string, accountName: string): string {
     const tenants = this.each('party').filter(({ kind, owner }) => kind === 'tenant' && owner === TENANT);
-    const named = tenants.find(({ party }) => party === account || party === accountName);
-    const [only] = tenants;
-    return named?.party ?? (tenants.length === 1 && only !== undefined ? only.party : 'tenant');
+    const named = tenants.find(({ party }) => accountAliases(account, accountName).includes(party));
+    const only = tenants.length === 1 ? tenants[0]?.party : undefined;
+    return named?.party ?? (only === undefined || this.#accountNames.includes(only) ? 'tenant' : only);
   }
 }
 

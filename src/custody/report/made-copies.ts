@@ -6,6 +6,7 @@ import { relatedArns } from '../../services/kms/index.ts';
 import { bucketArn } from '../../services/s3/index.ts';
 import { actorsOf } from '../actors.ts';
 import { Ladder } from '../ask/ladder.ts';
+import { mainParties } from '../ask/main-parties.ts';
 import { recorded, withBasis } from '../basis.ts';
 import type { Collected, Collector } from '../collect/collector.ts';
 import { disclosedCopyFacts } from '../collect/disclosures.ts';
@@ -208,7 +209,10 @@ const unlessRefused = <T>(result: Promise<T>): Promise<T | undefined> =>
 /** If a group can read the copy and none of its members can alone, all of them count. */
 function readerFacts({ subject }: FoundSubject, { facts }: Collected, doubt: Doubt): readonly Fact[] {
   const ladder = new Ladder({ facts }, subject);
-  const able = actorsOf(ladder.judged).filter((actor) => !isSafe(ladder.own(actor).level));
+  // The original is judged for governments without your parties, so the copy must be too.
+  const able = [...actorsOf(ladder.judged), ...mainParties(ladder.judged)]
+    .flatMap((actor) => [...new Set([actor, ladder.withoutYours(actor)])])
+    .filter((actor) => !isSafe(ladder.own(actor).level));
   const readers = new Set<string>();
   for (const { parties } of able.toSorted((a, b) => a.parties.length - b.parties.length))
     if (!parties.some((party) => readers.has(party))) for (const party of parties) readers.add(party);

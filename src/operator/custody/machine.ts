@@ -68,7 +68,8 @@ function leftoverSteps({ Copies = [], ...state }: SealState, isOnOtherDisk: bool
   const copies = Copies.filter(({ Slots }) => Slots.some(isOnDisk)).map(
     ({ Path }) => `Remove the file ${basename(Path)} from the data folder.`,
   );
-  if (state.Slots.some(isOnDisk)) return isOnOtherDisk ? copies : [];
+  const move = 'Move the seal to another disk, and restart the server with --seal and its path.';
+  if (state.Slots.some(isOnDisk)) return isOnOtherDisk || copies.length === 0 ? copies : [move, ...copies];
   if (!openingSlots(state).some(isOnDisk)) return copies;
   return [
     ...(openingSlots({ ...state, Retired: [] }).some(isOnDisk) ? ['lockholm seal rotate --yes'] : []),
