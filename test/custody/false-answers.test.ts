@@ -137,6 +137,18 @@ test('an eavesdropper on plain HTTP sees the data of a key in a custom key store
   assert.equal(await level('eavesdropper', given, await hsmKey(kms)), 'for-now');
 });
 
+const germanFirm = [
+  declare('selfhosted', { account: ACCOUNT }),
+  declare('law', { party: 'owner', law: 'DE' }),
+];
+
+test('a declaration about the previous machine does not make this one your own', async () => {
+  await overwriteRow(kms.rows, 'account', ACCOUNT, { id: ACCOUNT, name: 'shop', created: 0 });
+  const on = (host: string) => ({ declared: [...germanFirm, declare('provider', { party: 'root', host })] });
+  assert.equal(await level('US government', on(HOST)), 'no');
+  assert.equal(await level('US government', on('previous')), 'for-ever');
+});
+
 test('confined staff may still have a session from before the custodians', async () => {
   const established = kms.clock.time;
   const people = ['ana', 'ben'].map((name) => ({ name, roles: ['custodian'] }));
@@ -168,18 +180,6 @@ test('confined staff may still have a session from before the custodians', async
     sessionKeyCreated: established + 1,
   };
   assert.equal(await staff(established + 1, { ...session, of: role }, renewed), 'for-now', 'it was renewed');
-});
-
-const germanFirm = [
-  declare('selfhosted', { account: ACCOUNT }),
-  declare('law', { party: 'owner', law: 'DE' }),
-];
-
-test('a declaration about the previous machine does not make this one your own', async () => {
-  await overwriteRow(kms.rows, 'account', ACCOUNT, { id: ACCOUNT, name: 'shop', created: 0 });
-  const on = (host: string) => ({ declared: [...germanFirm, declare('provider', { party: 'root', host })] });
-  assert.equal(await level('US government', on(HOST)), 'no');
-  assert.equal(await level('US government', on('previous')), 'for-ever');
 });
 
 test('custodians under a foreign law are not yours, even on your own server', async () => {
