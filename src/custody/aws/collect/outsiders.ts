@@ -104,10 +104,12 @@ function readStatement(given: unknown): Statement | undefined {
   const { Resource: _, NotResource: __, ...rest } = given;
   const statement = given.Effect === 'Allow' ? { ...rest, Resource: '*' } : given;
   try {
-    return readPolicy({ Statement: JSON.parse(JSON.stringify(statement, renameCloudFront)) }, 'resource')
-      .statements[0];
+    return readPolicy(
+      { Statement: { ...statement, Principal: renameCloudFront(given.Principal) } },
+      'resource',
+    ).statements[0];
   } catch (error) {
-    if (error instanceof PolicyError || error instanceof RangeError) return undefined;
+    if (error instanceof PolicyError) return undefined;
     throw error;
   }
 }
@@ -115,8 +117,8 @@ function readStatement(given: unknown): Statement | undefined {
 const CLOUDFRONT = 'cloudfront.amazonaws.com';
 
 /** An origin access identity has an ARN without an account, which our parser refuses. */
-function renameCloudFront(name: string, value: unknown): unknown {
-  if (name !== 'Principal' || !isObject(value)) return value;
+function renameCloudFront(value: unknown): unknown {
+  if (!isObject(value)) return value;
   const isIdentity = (arn: unknown) => typeof arn === 'string' && /^arn:[\w-]+:iam::cloudfront:/.test(arn);
   const names = [value.AWS].flat();
   if (!names.some(isIdentity)) return value;
@@ -146,6 +148,10 @@ function callerOpenings(
   statements: readonly Statement[],
   { arn, actions }: Guarded,
 ): readonly Opening[] {
+  const allows = statements.filter(({ effect }) => effect === 'Allow');
+  const principals = allows.flatMap(({ principal }) => principal?.values.map(({ name }) => name) ?? []);
+  // Most policies name only their own account, and compiling them would dominate the run time.
+  if (!allows.some(namesAnybody) && otherAccounts(scope, principals).length === 0) return [];
   const policy = compilePolicy({ variables: true, statements }, BY_POLICY);
   const subject = { resourceAccount: scope.account.id as AccountId, policyIsRequired: true };
   const openTo = (account: string, opening: (doubt?: string) => Opening): readonly Opening[] => {
@@ -165,7 +171,7 @@ function callerOpenings(
     return [opening(`depending on ${[...keys].join(', ') || 'a Deny'}`)];
   };
   const strangers = openTo(STRANGER, (doubt) =>
-    needsOrganization(statements)
+    allows.filter(namesAnybody).every(needsOrganization)
       ? toParty('the accounts of an organization', BY_POLICY, doubt)
       : toEverybody(BY_POLICY, doubt),
   );
@@ -180,20 +186,16 @@ function callerOpenings(
   return [...strangers, ...others];
 }
 
-const needsOrganization = (statements: readonly Statement[]): boolean =>
-  statements
-    .filter(
-      ({ effect, principal }) =>
-        effect === 'Allow' && (principal?.not || principal?.values.some(({ name }) => name === '*')),
-    )
-    .every(({ conditions }) =>
-      conditions.some(
-        ({ operator, key, values }) =>
-          /^(?:ForAnyValue:)?String(?:Equals|Like)$/.test(operator) &&
-          /^aws:principalorg(?:id|paths)$/i.test(key) &&
-          values.every((value) => /^o-[a-z0-9]+(?:\/|$)/.test(value)),
-      ),
-    );
+const namesAnybody = ({ principal }: Statement): boolean =>
+  principal !== undefined && (principal.not || principal.values.some(({ name }) => name === '*'));
+
+const needsOrganization = ({ conditions }: Statement): boolean =>
+  conditions.some(
+    ({ operator, key, values }) =>
+      /^(?:ForAnyValue:)?String(?:Equals|Like)$/.test(operator) &&
+      /^aws:principalorg(?:id|paths)$/i.test(key) &&
+      values.every((value) => /^o-[a-z0-9]+(?:\/|$)/.test(value)),
+  );
 
 const CALLER_ACCOUNT = /^(?:aws:principal|kms:caller)account$/i;
 const NAMES_ACCOUNT = /^(?:aws:principal(?:account|arn)|kms:calleraccount|aws:source(?:account|owner|arn))$/i;
