@@ -1,14 +1,14 @@
 /** The report on AWS accounts in at most 30 lines, whatever the accounts contain. */
 
 import { levelWords } from '../../../core/levels.ts';
-import { type AwsFinding, findingKinds, findingRows } from '../../../custody/aws/judge/findings.ts';
+import { findingKinds, findingRows } from '../../../custody/aws/judge/findings.ts';
 import { type AwsReport, countProtections } from '../../../custody/aws/judge/report.ts';
 import {
   answerReason,
   answerWords,
   count,
   DEMO,
-  dataText,
+  findingText,
   groupGaps,
   nextStep,
   QUESTION,
@@ -57,10 +57,9 @@ function protectionLines(report: AwsReport, width: number): readonly string[] {
 /** Each kind has at least one line. The spare lines go to the most important kinds. */
 function findingLines({ findings, mayHide }: AwsReport, width: number, lines: number): readonly string[] {
   const byKind = Map.groupBy(findings, ({ kind }) => kind);
-  const example = (first: AwsFinding) =>
-    `${first.text} ${dataText(first, 2)} ${first.kind === 'cheap-way' ? 'This is evidence, not proof.' : ''}`.trim();
   const texts = [...byKind].map(
-    ([kind, all]) => `${findingRows[kind].title} (${all.length}): ${all.slice(0, 1).map(example)}`,
+    ([kind, all]) =>
+      `${findingRows[kind].title} (${all.length}): ${all.slice(0, 1).map((first) => findingText(first, 2))}`,
   );
   for (const [words, isHidden] of [
     ['None found', false],

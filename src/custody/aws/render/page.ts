@@ -14,6 +14,7 @@ import {
   count,
   DEMO,
   dataText,
+  findingText,
   groupGaps,
   nextStep,
   outsidersText,
@@ -37,7 +38,7 @@ ${report.isDemo ? html`<p class="demo">${DEMO}</p>` : ''}
 <h1>${QUESTION}</h1>
 <div class="two"><div class="answer ${report.level ?? 'not-known'}"><b>${answerWords(report)}</b><p>${answerReason(report)}</p>
 <p>This is what is technically possible. It does not say that AWS has done it, or would.</p></div>
-<div class="card"><h3>${report.findings.slice(0, 1).map(({ kind }) => findingRows[kind].title)[0] ?? 'What would help'}</h3>${report.findings.slice(0, 1).map(({ text }) => html`<p>${text}</p>`)}<p><b>Next:</b> ${nextStep(report)}</p></div></div>
+<div class="card"><h3>${report.findings.slice(0, 1).map(({ kind }) => findingRows[kind].title)[0] ?? 'What would help'}</h3>${report.findings.slice(0, 1).map((first) => html`<p>${findingText(first, 2)}</p>`)}<p><b>Next:</b> ${nextStep(report)}</p></div></div>
 ${report.gaps.length > 0 ? html`<p class="soft">This report is incomplete: see <a href="#gaps">what was not examined</a>.</p>` : ''}
 ${report.resources.length > 0 ? [picture(report), protectionTable(report)] : ''}
 <h2>Findings, most important first</h2>
@@ -110,7 +111,7 @@ function protectionTable(report: AwsReport): Html {
   ]);
   return html`<h2>What the keys change</h2>
 <p class="soft">With server-side encryption, AWS's services always see the plaintext, so the rows are ranked by what differs, worst first.
-The second answer depends on the service, because AWS excludes its operators only from KMS, Lambda, EKS and Nitro instances.
+The second answer depends on the service, because AWS's statement about its operators names KMS, Lambda, EKS and Nitro instances, and none of the others here.
 For EBS volumes it is not known, because the types of instances are not examined.
 A bucket is judged by its default for new objects, and older ones may be worse.</p>${table(head, rows)}`;
 }

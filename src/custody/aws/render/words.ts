@@ -50,6 +50,12 @@ export const dataText = ({ data }: AwsFinding, most: number): string =>
         most,
       )}.`;
 
+/** Describes a finding that is shown without the explanation of its kind. */
+export const findingText = (finding: AwsFinding, most: number): string =>
+  [finding.text, dataText(finding, most), finding.kind === 'cheap-way' && 'This is evidence, not proof.']
+    .filter(Boolean)
+    .join(' ');
+
 export function nextStep({ findings, level, gaps }: AwsReport): string {
   const [first] = findings;
   const isUrgent =
