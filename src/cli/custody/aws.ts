@@ -11,7 +11,7 @@ export function registerAws(custody: Command): void {
     .command('aws')
     .summary('who can read your data in real AWS accounts')
     .description(
-      'Report whether AWS, a government through AWS, or an outsider can read the data in your AWS accounts. It only reads settings, and needs no server.',
+      'Report whether AWS, a government through AWS, or an outsider can read the data in your AWS accounts. It only reads settings, and needs no server. Unless --demo or --fail-if is given, it exits with 3 if AWS can read some data, and with 4 if that is not known.',
     )
     .option('--profile <name>', "a profile of AWS's configuration; repeat it for several accounts", repeat)
     .option(

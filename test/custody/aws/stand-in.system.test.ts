@@ -60,7 +60,7 @@ aws iam create-access-key --user-name auditor --query 'AccessKey.[AccessKeyId,Se
   // All Regions of one server share its rate limits, so asking all at once would be throttled.
   const summary = await run('lockholm custody aws --region us-east-1 --save saved', auditor);
   assert.equal(summary.code, 3, summary.stderr);
-  assert.match(summary.stdout, /^NOT AWS, but 127\.0\.0\.1\./);
+  assert.match(summary.stdout, /^NOT AWS: 127\.0\.0\.1 is judged as if it were/);
   const [, , findings = ''] = summary.stdout.split('\n\n');
   assert.match(
     findings.replaceAll(/\s+/g, ' '),

@@ -2,28 +2,31 @@
 
 import { levelWords } from '../../../core/levels.ts';
 import { findingKinds, findingRows } from '../../../custody/aws/judge/findings.ts';
-import { type AwsReport, countProtections } from '../../../custody/aws/judge/report.ts';
+import { type AwsReport, countProtections, type ProtectionCount } from '../../../custody/aws/judge/report.ts';
 import {
   answerReason,
   answerWords,
   count,
-  DEMO,
   findingText,
   groupGaps,
   nextStep,
+  notAwsNotes,
   QUESTION,
   scopeText,
 } from '../../../custody/aws/render/words.ts';
 import { paragraph, textTable, wrapText } from '../../text-layout.ts';
 
 const MOST_LINES = 30;
+/** The width of the table without its last column. */
+const FIRST_COLUMNS = 56;
 const [NARROWEST, WIDEST] = [80, 120];
 
 /** `page` is the file to which the whole report was written. */
 export function awsSummary(report: AwsReport, columns: number, page?: string): readonly string[] {
   const width = Math.min(Math.max(columns, NARROWEST), WIDEST);
   const head = [
-    report.isDemo ? `${DEMO} It is examined as a real one would be.` : scopeText(report),
+    ...notAwsNotes(report),
+    ...(report.isDemo ? [] : [scopeText(report)]),
     QUESTION,
     ...paragraph(`${answerWords(report)}. ${answerReason(report)}`, width),
     ...protectionLines(report, width),
@@ -42,14 +45,18 @@ const clamp = (lines: readonly string[], most: number): readonly string[] =>
   lines.length <= most ? lines : [...lines.slice(0, most - 1), `${lines[most - 1]} …`];
 
 function protectionLines(report: AwsReport, width: number): readonly string[] {
-  const rows = countProtections(report).map(
-    ({ name, resources, possible, ifStatementsHold: [worst = possible] }) => [
-      name,
-      String(resources),
-      levelWords(possible),
-      levelWords(worst),
-    ],
-  );
+  const stated = (counts: ProtectionCount['ifStatementsHold']) => {
+    const text = counts
+      .map(([level, n]) => `${counts.length > 1 ? `${n} ` : ''}${levelWords(level)}`)
+      .join('; ');
+    return text.length <= width - FIRST_COLUMNS ? text : 'Depends on the service';
+  };
+  const rows = countProtections(report).map((row) => [
+    row.name,
+    String(row.resources),
+    levelWords(row.possible),
+    stated(row.ifStatementsHold),
+  ]);
   const head = ['Protection', 'Resources', 'Technically possible', "If AWS's statements hold"];
   return rows.length === 0 ? [] : ['', ...textTable([head, ...rows], width + 2, 0)];
 }
@@ -59,11 +66,11 @@ function findingLines({ findings, mayHide }: AwsReport, width: number, lines: nu
   const byKind = Map.groupBy(findings, ({ kind }) => kind);
   const texts = [...byKind].map(
     ([kind, all]) =>
-      `${findingRows[kind].title} (${all.length}): ${all.slice(0, 1).map((first) => findingText(first, 2))}`,
+      `${findingRows[kind].title} (${all.length})${all.length > 1 ? ', such as' : ''}: ${all.slice(0, 1).map((first) => findingText(first, 2))}`,
   );
   for (const [words, isHidden] of [
     ['None found', false],
-    ['Not known', true],
+    ['None found, but gaps could hide', true],
   ] as const) {
     const kinds = findingKinds.filter((kind) => !byKind.has(kind) && mayHide.includes(kind) === isHidden);
     if (kinds.length > 0)
@@ -83,6 +90,6 @@ function gapsText({ gaps }: AwsReport): string {
   const [first] = groupGaps(gaps);
   const always = 'Not examined: single objects, other services, and some ways of sharing.';
   return first
-    ? `${count(gaps.length, 'gap')}. ${gaps.length > 1 ? 'The most frequent: ' : ''}${first[0]}. ${always}`
+    ? `${count(gaps.length, 'gap')}. ${gaps.length > 1 ? 'For example: ' : ''}${first[0]}. ${always}`
     : always;
 }

@@ -158,7 +158,7 @@ function explain(error: unknown, { profile, role }: SignIn, region: string): str
     return `The AWS session${whose} has expired: sign in again, for example with aws sso login.`;
   if (name === 'CredentialsProviderError')
     return /^Could not (?:load|resolve) credentials/.test(message)
-      ? `No AWS credentials${whose} were found: name a profile with --profile, or see a made-up account with --demo.`
+      ? `No AWS credentials${whose} were found: ${whose ? "check the profile's name and settings" : 'name a profile with --profile, or see a made-up account with --demo'}.`
       : `The AWS credentials${whose} cannot be loaded: ${message}`;
   if (/^E[A-Z_]+$|^TimeoutError$/.test(name))
     return `AWS cannot be reached in the Region ${region} (${name}): check the Region's name, the network and AWS_ENDPOINT_URL.`;

@@ -22,6 +22,14 @@ export interface Access {
   readonly isComplete: boolean;
 }
 
+/** The reason why data under a key is or will be unreadable. */
+export interface KeyRisk {
+  /** A phrase that follows the key's name. */
+  readonly what: string;
+  /** The day of the deletion or expiry. */
+  readonly on: string | undefined;
+}
+
 export interface AwsKey {
   readonly arn: string;
   readonly account: string;
@@ -31,8 +39,7 @@ export interface AwsKey {
   readonly created: string | undefined;
   /** The key store, as a phrase. */
   readonly store: string | undefined;
-  /** Why data under the key is or will be unreadable, as a phrase that follows the key's name. */
-  readonly risk: string | undefined;
+  readonly risk: KeyRisk | undefined;
   /** The ARNs of the other keys with the same key material. */
   readonly replicas: readonly string[];
   readonly access: Access;
@@ -53,8 +60,8 @@ const risks = new Map<string | undefined, string | undefined>([
   ['Creating', undefined],
   ['Updating', undefined],
   ['Disabled', 'is disabled'],
-  ['PendingDeletion', 'is about to be deleted'],
-  ['PendingReplicaDeletion', 'is about to be deleted'],
+  ['PendingDeletion', 'will be deleted'],
+  ['PendingReplicaDeletion', 'will be deleted'],
   ['PendingImport', 'has no key material'],
   ['Unavailable', 'is in a key store that is disconnected'],
 ]);
@@ -122,16 +129,16 @@ async function describeStore(scope: Scope, id: string): Promise<string> {
   return parts.filter(Boolean).join(', ');
 }
 
-async function findRisk(scope: Scope, arn: string, key: Metadata): Promise<string | undefined> {
+async function findRisk(scope: Scope, arn: string, key: Metadata): Promise<KeyRisk | undefined> {
   const risk = risks.get(key.KeyState);
-  if (risk) return key.DeletionDate ? `${risk}, on ${key.DeletionDate.slice(0, 10)}` : risk;
+  if (risk) return { what: risk, on: key.DeletionDate?.slice(0, 10) };
   // A key is unusable once any of its materials expires, and DescribeKey shows only the current one.
   const hasSeveral = key.Origin === 'EXTERNAL' && key.KeySpec === 'SYMMETRIC_DEFAULT';
   const materials = hasSeveral
     ? await scope.call('kms:ListKeyRotations', { KeyId: arn, IncludeKeyMaterial: 'ALL_KEY_MATERIAL' })
     : undefined;
   const [first] = [key, ...(materials?.Rotations ?? [])].flatMap(({ ValidTo }) => ValidTo ?? []).sort();
-  return first && `expires on ${first.slice(0, 10)}`;
+  return first === undefined ? undefined : { what: 'expires', on: first.slice(0, 10) };
 }
 
 async function examineAccess(scope: Scope, arn: string): Promise<Access> {

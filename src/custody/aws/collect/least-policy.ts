@@ -1,10 +1,10 @@
 /** The least IAM policy that allows every call of the table. */
 import { type CallName, callRow, calls } from './calls.ts';
 
-const LIST_FUNCTIONS = 'lambda:ListFunctions';
+const [LIST_FUNCTIONS, DESCRIBE_CLUSTERS] = ['lambda:ListFunctions', 'cloudhsm:DescribeClusters'];
 
 export const policyWarning =
-  `${LIST_FUNCTIONS} reveals the environment variables of functions, and cloudhsm:DescribeClusters the first ` +
+  `${LIST_FUNCTIONS} reveals the environment variables of functions, and ${DESCRIBE_CLUSTERS} the first ` +
   'password of a cluster that is not activated yet. Lockholm discards both, but anybody with this policy can read ' +
   'them. If you remove these actions, the affected answers become "Not known".';
 
@@ -17,9 +17,10 @@ export function leastPolicy(): object {
     Statement: [
       allow(
         'ReadsSettings',
-        actions.filter((action) => action !== LIST_FUNCTIONS),
+        actions.filter((action) => action !== LIST_FUNCTIONS && action !== DESCRIBE_CLUSTERS),
       ),
       allow('AlsoRevealsEnvironmentVariables', [LIST_FUNCTIONS]),
+      allow('AlsoRevealsFirstPasswordsOfClusters', [DESCRIBE_CLUSTERS]),
     ],
   };
 }

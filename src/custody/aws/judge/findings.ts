@@ -1,6 +1,6 @@
 /** Finds what needs a decision, most important first. */
 import type { Topic } from '../collect/calls.ts';
-import type { Access } from '../collect/keys.ts';
+import type { Access, KeyRisk } from '../collect/keys.ts';
 import type { Opening } from '../collect/outsiders.ts';
 import type { AccountSurvey } from '../collect/survey.ts';
 import { cheapWayFinder } from './cheap-way.ts';
@@ -28,7 +28,7 @@ export const findingRows: Readonly<Record<FindingKind, FindingRow>> = {
   'cheap-way': {
     title: 'Signs of keys exported from CloudHSM',
     why: 'The cheap way is to make a key in CloudHSM, export it, and import it into KMS. That saves the price of the HSMs, and loses their protection: KMS has the key material. No API says where imported material came from, so this is evidence, not proof.',
-    next: 'Find out where the imported key came from. If it must stay in HSMs, move the data to a key store.',
+    next: 'Trace the imported key. If it must stay in HSMs, encrypt the data again under a key in a key store.',
     needs: ['keys', 'hsms'],
   },
   imported: {
@@ -72,6 +72,8 @@ export interface AwsFinding {
   readonly evidence: readonly string[];
   /** Whether it may turn out to be harmless. Such findings come last in their kind. */
   readonly isDoubtful: boolean;
+  /** The day on which data becomes unreadable. */
+  readonly due?: string;
   /** The resources under it, if it is a key. */
   readonly data: readonly { readonly name: string; readonly arn: string }[];
 }
@@ -81,7 +83,7 @@ const OFTEN_PLAIN = ['SSM parameter', 'SNS topic'];
 
 export const resourceName = ({ kind, name }: JudgedResource): string => `${kind} ${name}`;
 
-/** Within a kind, certain findings come first, and then the keys with the most data. */
+/** Within a kind, certain findings come first, then the earliest dates, and then the keys with the most data. */
 export function collectFindings(
   { keys, resources }: AwsInventory,
   surveys: readonly AccountSurvey[],
@@ -126,16 +128,18 @@ export function collectFindings(
     ...resources.flatMap((resource) => ofAccess(resourceName(resource), resource)),
     ...backups.flatMap((backup) => ofAccess(`HSM backup ${backup.id}`, backup)),
     ...surveys.flatMap(({ roles }) => roles).flatMap((role) => ofAccess(`Role ${role.name}`, role)),
-    ...keys.filter(({ risk }) => risk !== undefined).map((key) => ofRisk(key, under(key.arn))),
+    ...keys.flatMap((key) => (key.risk ? ofRisk(key, key.risk, under(key.arn)) : [])),
   ];
   const rank = ({ kind, isDoubtful }: AwsFinding) => 2 * findingKinds.indexOf(kind) + Number(isDoubtful);
-  return found.sort((a, b) => rank(a) - rank(b) || b.data.length - a.data.length);
+  const day = ({ due }: AwsFinding) => (due ? Date.parse(due) : Number.MAX_VALUE);
+  return found.sort((a, b) => rank(a) - rank(b) || day(a) - day(b) || b.data.length - a.data.length);
 }
 
-const ofRisk = ({ arn, name, risk }: JudgedKey, data: AwsFinding['data']): AwsFinding => ({
+const ofRisk = ({ arn, name }: JudgedKey, { what, on }: KeyRisk, data: AwsFinding['data']): AwsFinding => ({
   kind: 'key-at-risk',
   arn,
-  text: `Key ${name} ${risk}.`,
+  text: `Key ${name} ${what}${on ? ` on ${on}` : ''}.`,
+  ...(on && { due: on }),
   evidence:
     data.length > 0 ? [] : ['No examined resource names it, but older objects or other accounts may.'],
   isDoubtful: data.length === 0,

@@ -66,8 +66,8 @@ export interface ProtectionCount extends ProtectionWords {
   readonly resources: number;
   readonly keys: number;
   readonly possible: Level;
-  /** The levels of its resources, worst first. They depend on the service. */
-  readonly ifStatementsHold: readonly Level[];
+  /** The number of its resources at each level, worst first. The level depends on the service. */
+  readonly ifStatementsHold: readonly (readonly [Level, number])[];
 }
 
 /** Returns a row for each kind of protection that some resource has, worst first. */
@@ -81,7 +81,9 @@ export const countProtections = (report: AwsReport): readonly ProtectionCount[] 
       resources: resources.length,
       keys: report.keys.filter((each) => each.protection === protection).length,
       possible: first.possible,
-      ifStatementsHold: levels.filter((level) => resources.some((each) => each.ifStatementsHold === level)),
+      ifStatementsHold: levels
+        .map((level) => [level, resources.filter((each) => each.ifStatementsHold === level).length] as const)
+        .filter(([, n]) => n > 0),
     };
   });
 

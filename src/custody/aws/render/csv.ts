@@ -4,7 +4,7 @@ import { levelWords } from '../../../core/levels.ts';
 import { printable } from '../../../core/printable.ts';
 import type { JudgedKey, JudgedResource } from '../judge/inventory.ts';
 import type { AwsReport } from '../judge/report.ts';
-import { DEMO, outsidersText } from './words.ts';
+import { notAwsNotes, outsidersText } from './words.ts';
 
 const columns = [
   'kind',
@@ -69,7 +69,7 @@ export function awsCsv(report: AwsReport): string {
     arn && !listed.has(arn) ? arn : [],
   );
   const rows: CsvRow[] = [
-    ...(report.isDemo ? [{ kind: DEMO }] : []),
+    ...notAwsNotes(report).map((kind) => ({ kind })),
     ...report.resources.map((each) => ({
       ...judged(each),
       kind: each.kind,

@@ -12,15 +12,16 @@ import {
   answerReason,
   answerWords,
   count,
-  DEMO,
   dataText,
   findingText,
   groupGaps,
   nextStep,
+  notAwsNotes,
   outsidersText,
   QUESTION,
   scopeText,
   some,
+  topFindings,
 } from './words.ts';
 
 /** Longer lists are left to the CSV. */
@@ -34,11 +35,11 @@ export const awsPage = (report: AwsReport): string =>
 <meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">
 <title>${report.isDemo ? 'DEMO: ' : ''}Who can read your data on AWS?</title><style>${awsStyle}</style></head>
 <body><header><div><b>Lockholm</b><span>${scopeText(report)}</span></div></header><main>
-${report.isDemo ? html`<p class="demo">${DEMO}</p>` : ''}
+${notAwsNotes(report).map((note) => html`<p class="demo">${note}</p>`)}
 <h1>${QUESTION}</h1>
 <div class="two"><div class="answer ${report.level ?? 'not-known'}"><b>${answerWords(report)}</b><p>${answerReason(report)}</p>
 <p>This is what is technically possible. It does not say that AWS has done it, or would.</p></div>
-<div class="card"><h3>${report.findings.slice(0, 1).map(({ kind }) => findingRows[kind].title)[0] ?? 'What would help'}</h3>${report.findings.slice(0, 1).map((first) => html`<p>${findingText(first, 2)}</p>`)}<p><b>Next:</b> ${nextStep(report)}</p></div></div>
+<div class="card"><h3>${report.findings.length > 0 ? 'Most important findings' : 'What would help'}</h3>${topFindings(report).map((each) => html`<p>${findingText(each, 2)}</p>`)}<p><b>Next:</b> ${nextStep(report)}</p></div></div>
 ${report.gaps.length > 0 ? html`<p class="soft">This report is incomplete: see <a href="#gaps">what was not examined</a>.</p>` : ''}
 ${report.resources.length > 0 ? [picture(report), protectionTable(report)] : ''}
 <h2>Findings, most important first</h2>
@@ -103,7 +104,7 @@ function protectionTable(report: AwsReport): Html {
   const rows = countProtections(report).map((row) => [
     html`${row.name}<small>${count(row.resources, 'resource')}</small>`,
     chip(row.possible),
-    html`${row.ifStatementsHold.map((level) => html`${chip(level)} `)}`,
+    html`${row.ifStatementsHold.map(([level]) => html`${chip(level)} `)}`,
     row.material,
     row.use,
     row.seen,

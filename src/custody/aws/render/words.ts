@@ -6,7 +6,6 @@ import { type AwsFinding, findingRows } from '../judge/findings.ts';
 import type { AwsReport } from '../judge/report.ts';
 
 export const QUESTION = 'Can AWS, or a government through AWS, read your data?';
-export const DEMO = 'DEMO: this account is made up.';
 
 export const count = (n: number, noun: string): string =>
   `${n.toLocaleString('en-US')} ${noun}${n === 1 ? '' : 's'}`;
@@ -15,13 +14,21 @@ export const count = (n: number, noun: string): string =>
 export const some = (names: readonly string[], most: number): string =>
   names.slice(0, most).join(', ') + (names.length > most ? ` and ${names.length - most} more` : '');
 
+/** Returns the warnings with which every output begins if it is not about a real account of AWS. */
+export function notAwsNotes({ isDemo, accounts }: AwsReport): readonly string[] {
+  const hosts = [...new Set(accounts.flatMap(({ otherHost }) => otherHost ?? []))];
+  if (isDemo) return ['DEMO: this account is made up.'];
+  return hosts.length === 0
+    ? []
+    : [`NOT AWS: ${some(hosts, 1)} is judged as if it were. For Lockholm, use custody report.`];
+}
+
 export function scopeText({ accounts, at, keys, resources }: AwsReport): string {
   const regions = new Set(accounts.flatMap((account) => account.regions));
   const skipped = new Set(accounts.flatMap((account) => account.skipped));
   const who = accounts.length === 1 ? `Account ${accounts[0]?.id}` : count(accounts.length, 'account');
   const where = count(regions.size, 'Region') + (skipped.size > 0 ? ` (${skipped.size} left out)` : '');
-  const hosts = [...new Set(accounts.flatMap(({ otherHost }) => otherHost ?? []))];
-  return `${hosts.length > 0 ? `NOT AWS, but ${some(hosts, 1)}. ` : ''}${who}, ${where}, ${count(resources.length, 'resource')}, ${count(keys.length, 'key')}, ${at.slice(0, 10)}`;
+  return `${who}, ${where}, ${count(resources.length, 'resource')}, ${count(keys.length, 'key')}, ${at.slice(0, 10)}`;
 }
 
 export const answerWords = ({ level }: AwsReport): string =>
@@ -31,10 +38,12 @@ export const answerWords = ({ level }: AwsReport): string =>
 export function answerReason({ level, resources }: AwsReport): string {
   const at = (wanted: Level) => resources.filter(({ possible }) => possible === wanted).length;
   const share = (wanted: Level) =>
-    `${at(wanted).toLocaleString('en-US')} of ${count(resources.length, 'resource')}`;
+    resources.length === 1
+      ? 'the one resource'
+      : `${at(wanted).toLocaleString('en-US')} of ${count(resources.length, 'resource')}`;
   if (level === undefined) return 'The examined Regions have no resource of the examined kinds.';
   if (level === 'for-ever')
-    return `AWS has the key, or needs none, for ${share(level)}. You would not notice if it read them.`;
+    return `AWS has the key, or needs none, for ${share(level)}. You would not notice a read.`;
   if (level === 'not-known')
     return resources.length > 0
       ? 'Not everything could be examined, so count it as yes.'
@@ -56,11 +65,17 @@ export const findingText = (finding: AwsFinding, most: number): string =>
     .filter(Boolean)
     .join(' ');
 
-export function nextStep({ findings, level, gaps }: AwsReport): string {
-  const [first] = findings;
-  const isUrgent =
-    first?.kind !== 'public' && findings.some(({ kind, isDoubtful }) => kind === 'public' && !isDoubtful);
-  if (first) return `${isUrgent ? 'Close what is open to everybody. ' : ''}${findingRows[first.kind].next}`;
+/** Returns the first finding, and one that is certainly open to everybody, because that cannot wait. */
+export function topFindings({ findings }: AwsReport): readonly AwsFinding[] {
+  const urgent = findings.find(({ kind, isDoubtful }) => kind === 'public' && !isDoubtful);
+  return [...new Set([findings[0] ?? [], urgent ?? []].flat())];
+}
+
+export function nextStep(report: AwsReport): string {
+  const { level, gaps } = report;
+  const [first, urgent] = topFindings(report);
+  if (first)
+    return `${findingRows[first.kind].next}${urgent ? ' Also close what is open to everybody.' : ''}`;
   if (level === 'for-ever')
     return 'An external key store makes the answer "Yes, for now". Only encrypting before AWS sees the data makes it "No".';
   if (gaps.length > 0)
