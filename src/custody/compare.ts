@@ -112,7 +112,7 @@ function conclusionOf(columns: readonly Column[]): string {
   const guard = safe === 'own-server' ? ', and guard that machine' : '';
   const partly =
     keepsKey && keepsKey !== safe
-      ? ` “${ways[keepsKey].name}” keeps the key from them, but not the data.`
+      ? ` A smaller step, “${ways[keepsKey].name}”, keeps the key from them, but not the data.`
       : '';
   return `To keep the provider and governments from reading without you, choose “${ways[safe].name}”${guard}.${partly}`;
 }

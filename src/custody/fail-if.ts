@@ -42,7 +42,7 @@ export function parseCondition(text: string): Condition {
 
 const invalidCondition = (text: string, why: string): ConditionError =>
   new ConditionError(
-    `${JSON.stringify(text)} is not a valid condition: ${why}. An example: US government for-now`,
+    `${JSON.stringify(text)} is not a valid condition: ${why.replace(/[^?]$/, '$&.')} An example: US government for-now`,
   );
 
 /**

@@ -10,7 +10,7 @@ import {
   levels,
   parseLevel,
 } from '../../src/core/levels.ts';
-import { actorsOf } from '../../src/custody/actors.ts';
+import { actorsOf, governmentUnder } from '../../src/custody/actors.ts';
 import { answerOf, MAX_WORDS } from '../../src/custody/ask/ask.ts';
 import { Ladder } from '../../src/custody/ask/ladder.ts';
 import { groupOfParty, mainParties } from '../../src/custody/ask/main-parties.ts';
@@ -140,4 +140,22 @@ test('a check fails for a party that can use a key and may have it too', () => {
 test('a check counts what any account can do for an account that a subject does not name', () => {
   const subjects = ['partner', 'any account', 'rival'].map((party) => usableBy(party, 'inside'));
   assert.deepEqual(breaches('partner for-now', ...subjects), ['partner', 'any account']);
+});
+
+test('a government that can order you only because your law is undeclared leads to declaring it', () => {
+  const yours = [
+    { fact: 'party', party: 'you', kind: 'tenant', owner: 'tenant' },
+    { fact: 'root', party: 'you', host: "operator's host" },
+    { fact: 'tls', process: 'front' },
+  ];
+  const { at, facts } = usableBy('you', 'inside');
+  const next = (...more: readonly object[]) => {
+    const rest = { at, facts: facts.filter(({ fact }) => fact !== 'party') };
+    const ladder = new Ladder({ facts: adding(rest, [...yours, ...more]) }, { key: 'k' });
+    const standing = ladder.place(governmentUnder(ladder.judged, 'US'));
+    assert.equal(standing.through, 'order');
+    return answerOf(standing, []).next;
+  };
+  assert.match(next(), /^Your own law is not declared/);
+  assert.match(next({ fact: 'law', party: 'you', law: 'US' }), /^No change would improve this/);
 });

@@ -171,6 +171,7 @@ test('a matching failure condition has its own exit code, and unknown terms are 
     [3, ['Japanese government for-now'], /Yes, for ever/],
     [2, ['somebody for-now'], /nobody here is called "somebody"/],
     [2, ['Germny government for-now'], /Germany/],
+    [2, ['intrudr for-now'], /Did you mean "intruder"\? An example/],
     [2, ['staff lonely'], /then one of for-ever, for-now, not-known, only-through\./],
     [2, ['staff no'], /then one of/],
     [2, ['for-now'], /must be a party/],

@@ -2,11 +2,12 @@
 
 import { answerParagraphs, isSafe } from '../../core/levels.ts';
 import type { Step } from '../../core/shapes/lockholm.ts';
-import type { Actor } from '../actors.ts';
+import { type Actor, governmentUnder, UNDECLARED_LAW } from '../actors.ts';
 import { toIsoTime } from '../basis.ts';
 import type { AccessPath } from '../collect/access-path.ts';
 import type { AccessPeriod } from '../collect/exposures.ts';
 import { doubtOf } from '../doubts.ts';
+import { TENANT } from '../facts.ts';
 import { capitalize } from '../report/party-names.ts';
 import type { Rating } from '../report/report.ts';
 import { pathSteps } from '../sentences.ts';
@@ -52,7 +53,7 @@ export function answerOf(standing: Standing, calls: readonly AccessPath[], advic
   return advice && isTooLong ? { ...answer, next: 'Follow the listed steps.' } : answer;
 }
 
-function withoutAdvice({ level, judged, actor }: Standing): string {
+function withoutAdvice({ level, through, judged, actor }: Standing): string {
   if (groupOfActor(judged, actor) === 'yours') return 'It acts for you, so your own policies decide.';
   if (level === 'no')
     return actor.kind === 'authority'
@@ -60,6 +61,9 @@ function withoutAdvice({ level, judged, actor }: Standing): string {
       : '';
   if (judged.world.each('disclosed').some(({ party }) => actor.parties.includes(party)))
     return 'A disclosure cannot be undone.';
+  const isYou = (party: string) => judged.parties.kind(party) === TENANT;
+  if (through === 'order' && governmentUnder(judged, UNDECLARED_LAW).parties.some(isYou))
+    return 'Your own law is not declared, so every law counts. Declare it with lockholm custody law.';
   const doubt = level === 'not-known' ? doubtOf(judged, actor.parties) : undefined;
   return doubt?.settle ?? 'No change would improve this while you use the data.';
 }

@@ -195,7 +195,8 @@ function supposition(
 function unknownActor(who: string, all: readonly Actor[]): SubjectError {
   const names = [...new Set([...all.map(actorWords), partyWords('host-provider')])];
   // Short names get no suggestion, because changing two letters gives an unrelated name.
-  const [best] = who.length < 4 ? [] : nearest(normalizeName(who), names.map(normalizeName));
+  const [near] = who.length < 4 ? [] : nearest(normalizeName(who), names.map(normalizeName));
+  const best = names.find((name) => normalizeName(name) === near)?.replace(/^(?:an?|the) /, '');
   if (best !== undefined)
     return new SubjectError(
       `nobody here is called ${JSON.stringify(who)}. Did you mean ${JSON.stringify(best)}?`,

@@ -34,7 +34,7 @@ export function subjectSection(
   const body = html`${answersTable(shownAnswers(subject))}
 ${picture}
 ${more.map((line) => html`<p>${line}</p>\n`)}
-${folded('All parties', answersTable(subject.answers.filter(({ isMain }) => !isMain)))}
+${folded('All parties', answersTable(subject.answers.filter(({ isMain, group }) => !isMain && group !== 'yours')))}
 ${pictures.length === 0 ? '' : folded('The other paths', html`${pictures}`)}
 ${folded('Each question separately', questionsTable(subject))}
 ${alike.map((each) => folded(`History and cost of ${shortName(each)}`, history(each)))}`;
