@@ -2,9 +2,11 @@
  * Lists the worst-case assumptions of a report, each with the declaration that would replace it: an item of the setting
  * `facts` (docs/operate/operating.md, "Declared facts"), without its author and date.
  */
+import { SERVER_ROLES } from '../collect/people.ts';
 import { withDefaults } from '../defaults.ts';
 import type { Fact, Facts } from '../facts.ts';
 import { factsOfKind, partyKinds } from '../facts.ts';
+import { tenantKinds } from './party-names.ts';
 
 export interface Assumption {
   readonly about: string;
@@ -18,6 +20,21 @@ export interface Assumption {
 interface Topic extends Omit<Assumption, 'names' | 'declare'> {
   readonly names: (facts: readonly Fact[]) => readonly string[];
   readonly declare: (name: string, facts: readonly Fact[]) => string;
+}
+
+const ABOUT_LAWS = 'each party’s jurisdiction';
+
+/** Returns the options of `lockholm custody declare` that the main parties still need, the most important first. */
+export function missingOptions(all: readonly Assumption[]): readonly string[] {
+  const lawless = all.find(({ about }) => about === ABOUT_LAWS)?.names ?? [];
+  const options = [
+    ['--law operator=LAW', SERVER_ROLES],
+    ['--provider NAME', ['host-provider']],
+    ['--law owner=LAW', tenantKinds],
+  ] as const;
+  return options.flatMap(([option, parties]) =>
+    parties.some((party) => lawless.includes(party)) ? option : [],
+  );
 }
 
 const quoted = (name: string): string => JSON.stringify(name);
@@ -37,7 +54,7 @@ const assumedOf = <Name extends Fact['fact']>(facts: readonly Fact[], name: Name
 
 const topics: readonly Topic[] = [
   {
-    about: 'each party’s jurisdiction',
+    about: ABOUT_LAWS,
     assumed: 'under every law: any authority can order them',
     names: (facts) => {
       const known = new Set(factsOfKind(facts, 'law').map(({ party }) => party));

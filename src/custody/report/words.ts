@@ -2,6 +2,7 @@
 
 import { levelOfVerdict, levelWords } from '../../core/levels.ts';
 import type { Question } from '../judge.ts';
+import { missingOptions } from './assumptions.ts';
 import { exposedText } from './exposure.ts';
 import type { SubjectKind } from './found-subject.ts';
 import { namesOf } from './party-names.ts';
@@ -94,7 +95,9 @@ export const assumedWords = ({ unknown }: Pick<Report, 'unknown'>, isForTenant =
     ? []
     : [
         `Nobody declared ${namesOf(unknown.map(({ about }) => about))}: the worst is assumed.`,
-        `${isForTenant ? 'Ask the operator to declare it' : 'To declare it'}: lockholm custody declare`,
+        isForTenant
+          ? 'Ask the operator to declare it: lockholm custody declare'
+          : ['To declare it: lockholm custody declare', ...missingOptions(unknown).slice(0, 2)].join(' '),
       ];
 
 /** The line above a report that answers as if the machine were off. */
