@@ -10,6 +10,7 @@ import {
   mkdirSync,
   mkdtempSync,
   readFileSync,
+  rmdirSync,
   rmSync,
   truncateSync,
   writeFileSync,
@@ -162,6 +163,11 @@ test(`nothing acknowledged is lost in ${CUTS} power cuts, and neither is its eve
     await Promise.all([server.kill(), ...load]);
     assert.deepEqual(await survivors(processes, 60_000), []);
     await waitFor('the disk', async () => spawnSync('umount', [disk]).status === 0);
+    // Another test's mount namespace may have a copy of the mount, and mounting again would then reuse the file system that
+    // was shut down. Removing the mount point detaches every copy.
+    rmdirSync(disk);
+    await waitFor('the loop device', async () => execFileSync('losetup', ['-j', image]).length === 0);
+    mkdirSync(disk);
     execFileSync('mount', mount);
     assert.ok(!existsSync(unsynced) || readFileSync(unsynced, 'utf8') === '', 'the cut has lost no cache');
 
