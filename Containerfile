@@ -3,11 +3,13 @@
 FROM docker.io/library/node:24-trixie-slim AS build
 WORKDIR /build
 COPY . .
+# The build bundles what it needs of AWS's SDK, so only the manifests and licences of its 60 MB are kept.
 RUN npm ci --ignore-scripts --prefer-offline --no-audit --no-fund \
  && npm run build \
  && npm run console \
  && npm prune --omit=dev --ignore-scripts --no-audit --no-fund \
  && rm -rf node_modules/node-linux-*/include node_modules/node-linux-*/share node_modules/node-linux-*/lib \
+ && rm -rf node_modules/@aws-sdk/*/dist-* node_modules/@smithy/*/dist-* \
  && mkdir -p /lockholm/console \
  && mv console/dist /lockholm/console/ \
  && mv bin dist node_modules package.json LICENSE /lockholm/
