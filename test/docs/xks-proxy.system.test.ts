@@ -32,7 +32,7 @@ test('the commands of the page create, change and remove a proxy', async (t) => 
   assert.match(stdout, /payroll: arn:\S+, usage decrypt/);
   assert.match(stdout, /--xks-proxy-uri-endpoint https:\/\/HOST /);
   assert.match(stdout, /which was never used/);
-  assert.match(stdout, /^Yes, the provider/m);
+  assert.match(stdout, /^Yes, for now\. The provider that calls your XKS proxy can /m);
   assert.doesNotMatch(stdout, /Other accounts/);
   assert.match(stdout, /The proxy aws was deleted/);
 });
