@@ -21,7 +21,8 @@ async function tabTo(page: Page, target: Locator, limit: number, text = '\n'): P
 test('a way to encrypt is chosen and its key is created by keyboard, and Back skips the finished form', async (t) => {
   const page = await open(t, '/');
   await tabTo(page, button(page, 'Skip to the content'), 1);
-  await tabTo(page, link(page, 'Your own KMS key'), 4);
+  // The four choices of the set-up come first, and then the first way with its four answers.
+  await tabTo(page, link(page, 'Your own KMS key'), 10);
   await page.locator('#content:focus').waitFor();
   await tabTo(page, button(page, 'Next'), 15);
   await tabTo(page, field(page, 'Alias'), 2, 'payroll');
