@@ -3,8 +3,9 @@
  *
  * A batch waits in one of two places. That of a commit is a row of SQLite, written in the commit's transaction. That of
  * any other call is in the spool. Both get their ids from one counter, so numbering can merge them in the order in which
- * they were sent. A writer of the database chooses ids too, so an id that leaves this store also names its place. An extension writes its blocks, and then replaces the head file, which is its commit point. Batches
- * are deleted afterwards. If a kill comes between, numbering finds them again, and drops them as repeats.
+ * they were sent. A writer of the database chooses ids too, so an id that leaves this store also names its place.
+ * An extension writes its blocks, and then replaces the head file, which is its commit point. Batches are deleted
+ * afterwards. If a kill comes between, numbering finds them again, and drops them as repeats.
  *
  * The head is not in SQLite, because a database that is put back must not take the journal back with it.
  */
