@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -94,7 +94,7 @@ function newerRelease(): string {
   const root = join(cwd, 'newer');
   const program = join(root, lockholmMain.endsWith('.ts') ? 'src' : 'dist');
   mkdirSync(root);
-  cpSync(dirname(lockholmMain), program, { recursive: true });
+  cpSync(realpathSync(dirname(lockholmMain)), program, { recursive: true });
   for (const name of ['package.json', 'node_modules'])
     symlinkSync(join(import.meta.dirname, '../..', name), join(root, name));
   const file = `${String(newestSchema() + 1).padStart(4, '0')}-test.sql`;
