@@ -216,17 +216,22 @@ test('what the account cannot judge is listed as omitted', async () => {
   );
 });
 
-test('own HSMs do not keep out a government that can order their administrator', async (t) => {
-  const abroad = [
-    { fact: 'party', party: 'Contractor', kind: 'hsm-administrator', owner: 'tenant' },
-    { fact: 'law', party: 'Contractor', law: 'US' },
-  ].map((fact) => ({ ...fact, 'declared-by': 'A', 'declared-at': '2026-11-24' }));
-  const other = await startRunning([...commandOnly, ...declared, ...abroad]);
-  t.after(() => other.stop());
-  const key = JSON.parse(succeeded(await anyCaller(other)('kms:CreateKey', {}))).KeyMetadata.Arn;
-  const level = async (who: string): Promise<string> =>
-    JSON.parse(
-      (await other.custody('ask', who, key, '--json', '--what-if', 'own-hsms', 'disconnected')).stdout,
-    ).Level;
-  assert.deepEqual([await level('provider'), await level('US government')], ['only-through', 'for-now']);
-});
+for (const [owner, expected] of [
+  ['Contractor', 'for-now'],
+  // An order to one of your own parties counts as an order to you.
+  ['tenant', 'only-through'],
+])
+  test(`a government that can order an HSM administrator of the owner ${owner} gets ${expected}`, async (t) => {
+    const abroad = [
+      { fact: 'party', party: 'Contractor', kind: 'hsm-administrator', owner },
+      { fact: 'law', party: 'Contractor', law: 'US' },
+    ].map((fact) => ({ ...fact, 'declared-by': 'A', 'declared-at': '2026-11-24' }));
+    const other = await startRunning([...commandOnly, ...declared, ...abroad]);
+    t.after(() => other.stop());
+    const key = JSON.parse(succeeded(await anyCaller(other)('kms:CreateKey', {}))).KeyMetadata.Arn;
+    const level = async (who: string): Promise<string> =>
+      JSON.parse(
+        (await other.custody('ask', who, key, '--json', '--what-if', 'own-hsms', 'disconnected')).stdout,
+      ).Level;
+    assert.deepEqual([await level('provider'), await level('US government')], ['only-through', expected]);
+  });
