@@ -113,9 +113,16 @@ export class Ladder {
     return cells;
   }
 
-  /** Returns a government without your parties. Any other actor is returned as it is. */
+  /**
+   * Returns a government without your parties. If it cannot order you, it keeps those who are declared to be under its
+   * law, such as a contractor abroad. Any other actor is returned as it is.
+   */
   withoutYours(actor: Actor): Actor {
-    const parties = actor.parties.filter((party) => this.judged.parties.owner(party) !== TENANT);
+    const { kind, owner } = this.judged.parties;
+    const canOrderYou = actor.parties.some((party) => kind(party) === 'tenant');
+    const isAbroad = (party: string) =>
+      !canOrderYou && this.judged.world.each('law').some((fact) => fact.party === party);
+    const parties = actor.parties.filter((party) => owner(party) !== TENANT || isAbroad(party));
     return actor.kind === 'authority' && parties.length < actor.parties.length
       ? { ...actor, parties }
       : actor;
