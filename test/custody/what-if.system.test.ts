@@ -216,12 +216,8 @@ test('what the account cannot judge is listed as omitted', async () => {
   );
 });
 
-for (const [owner, expected] of [
-  ['Contractor', 'for-now'],
-  // An order to one of your own parties counts as an order to you.
-  ['tenant', 'only-through'],
-])
-  test(`a government that can order an HSM administrator of the owner ${owner} gets ${expected}`, async (t) => {
+for (const owner of ['Contractor', 'tenant'])
+  test(`own HSMs do not keep out a government that can order their administrator (${owner})`, async (t) => {
     const abroad = [
       { fact: 'party', party: 'Contractor', kind: 'hsm-administrator', owner },
       { fact: 'law', party: 'Contractor', law: 'US' },
@@ -233,5 +229,5 @@ for (const [owner, expected] of [
       JSON.parse(
         (await other.custody('ask', who, key, '--json', '--what-if', 'own-hsms', 'disconnected')).stdout,
       ).Level;
-    assert.deepEqual([await level('provider'), await level('US government')], ['only-through', expected]);
+    assert.deepEqual([await level('provider'), await level('US government')], ['only-through', 'for-now']);
   });
