@@ -154,11 +154,12 @@ test('the custody report counts the machine of the host, for volumes and their k
   const newKey = async (): Promise<string> => JSON.parse(await a.call('kms:CreateKey', {})).KeyMetadata.Arn;
   const [unused, KmsKeyId] = [await newKey(), await newKey()];
   const detached = await a.newVolume({ Encrypted: true, KmsKeyId });
+  // The host never has the KMS key, and has a volume's data key only while the volume is attached.
   assert.deepEqual(await Array.fromAsync([volume, await a.newVolume(), detached, KmsKeyId, unused], level), [
     'for-ever',
     'for-ever',
-    'for-ever',
-    'for-ever',
+    'for-now',
+    'for-now',
     'no',
   ]);
 });
