@@ -1,4 +1,4 @@
-/** What AWS states and what the law says, as dated facts, and what the report never examines. */
+/** This module has AWS's statements and the law as dated facts, and lists what the report never examines. */
 
 export interface DatedFact {
   readonly about: string;
