@@ -111,7 +111,7 @@ export function judgeArrangement(
 
 export interface ProtectionWords {
   readonly name: string;
-  /** This names the holder of the key material. */
+  /** Who has the key material? */
   readonly material: string;
   /** Can AWS use the key? */
   readonly use: string;
