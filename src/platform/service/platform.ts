@@ -10,6 +10,7 @@ import type { Device } from '../../hsm-host/devices.ts';
 import type { HsmHosts } from '../../hsm-host/hosts.ts';
 import type { VolumeClient } from '../../volume-host/client.ts';
 import type { AccountLog, ServerJournal } from '../audit/contract.ts';
+import type { ServerHistory } from '../audit/history.ts';
 import type { LogTree } from '../audit/log-tree.ts';
 import type { Audit } from '../audit/open-audit.ts';
 import type { Authorizer } from '../auth/authorizer.ts';
@@ -43,6 +44,7 @@ export interface SharedPlatform {
     readonly journal: Pick<ServerJournal, 'read' | 'first'> & AccountLog;
   };
   readonly tree: LogTree;
+  readonly history: ServerHistory;
   /** Whether this node refuses rows of an account, because they contradict the journal. */
   readonly hasRefusedRows: (account: string) => Promise<boolean>;
   /** A reload of the settings replaces `current`. */

@@ -129,6 +129,7 @@ function platformOf(base: Base, { mayRemove, onReady, whileLeading }: Activation
   return {
     ...{ rows, clock, guard, log, engine, hsmHost, volumeHost, authorizer, audit, tree, live, closing },
     feed: rows,
+    history: base.history,
     peers: joined &&
       catchUp && {
         catchUp: catchUp.run,

@@ -6,6 +6,7 @@ import { readPendingRestore, verifyRestored } from '../../backup/restore/pending
 import { convertSnapshots } from '../../convert/earlier-snapshots.ts';
 import type { Log } from '../../core/log.ts';
 import { checkRowsAtStart, followJournal } from '../../log/check-rows.ts';
+import { serverHistory } from '../../log/history/server-history.ts';
 import { openCustodians } from '../../operator/custodians/start.ts';
 import type { Audit, StartupRecovery } from '../../platform/audit/open-audit.ts';
 import { engineAuthenticator } from '../../platform/database/engine-authenticator.ts';
@@ -73,11 +74,13 @@ export async function unseal(
   const sharedSettings = postgres && (await SharedSettings.open(live, rows, ownRoots, log));
   const roots = sharedSettings === undefined ? ownRoots : sharedSettings.attestationRoots;
   const custodians = await openCustodians(opening, rows, domain, events, roots);
+  const opened = opening.clock.now();
   const pendingCalls = client.pendingCalls.bind(client);
   return {
     engine,
     authenticator,
     pendingCalls,
+    history: serverHistory(rows, events, async () => postgres?.started() ?? opened),
     watch,
     domain,
     rows,

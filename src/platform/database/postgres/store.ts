@@ -177,6 +177,12 @@ export class PostgresStore implements Store {
     return only(await this.database.query<{ now: number }>(sql, [])).now;
   }
 
+  /** Returns when the database's server started, in milliseconds since the epoch. */
+  async started(): Promise<number> {
+    const sql = 'SELECT floor(extract(epoch FROM pg_postmaster_start_time()) * 1000)::float8 AS time';
+    return only(await this.database.query<{ time: number }>(sql, [])).time;
+  }
+
   /** A cloned disk has the same identifiers as its original, so the value includes the start of the server. */
   async site(): Promise<string> {
     const sql = `SELECT extract(epoch FROM pg_postmaster_start_time()) || '/' || oid AS site
