@@ -37,6 +37,8 @@ export const EMPTY_TREE: Tree = { top: '', height: 0 };
 const ALL: KeyRange = { from: '', to: undefined };
 /** Changed neighbours are written once they have so many items. */
 const MAX_PENDING = 2000;
+/** A busy server takes many milliseconds for each read, so an edit reads this many pages at once. */
+const READ_TOGETHER = 32;
 
 export const isInRange = (key: string, { from, to }: KeyRange): boolean =>
   key >= from && (to === undefined || key < to);
@@ -97,18 +99,33 @@ export interface PageWriter {
 /** Writes the pages of the changed tree, and returns it. */
 export async function editTree<Change>(pages: PageWriter, tree: Tree, edit: Edit<Change>): Promise<Tree> {
   let { height } = tree;
-  let items = await editPage(pages, { ...ALL, ...tree }, edit);
+  const place = { ...ALL, ...tree };
+  let items = await editPage(pages, place, await itemsToEdit(pages, place, edit), edit);
   if (items.length === 0) return EMPTY_TREE;
   for (; height === 0 || items.length > 1; height += 1) items = await writePages(pages, items);
   return { top: String(items[0]?.[1]), height: height - 1 };
 }
 
+const itemsToEdit = async <Change>({ read }: PageWriter, place: Place, { lost = [] }: Edit<Change>) =>
+  lost.some(({ top }) => top === place.top) ? [] : itemsAt(read, place);
+
 /** Returns the new items of a page. They may need several pages, or none. */
-async function editPage<Change>(pages: PageWriter, place: Place, edit: Edit<Change>): Promise<Item[]> {
+async function editPage<Change>(
+  pages: PageWriter,
+  place: Place,
+  stored: readonly Item[],
+  edit: Edit<Change>,
+): Promise<Item[]> {
   const { changes, lost = [] } = edit;
-  const stored = lost.some(({ top }) => top === place.top) ? [] : await itemsAt(pages.read, place);
   if (place.top !== '') pages.free(place.top);
   if (place.height === 0) return editLeaf(stored, edit);
+  let next = 0;
+  const children = childrenOf(place, stored).map((child, at) => {
+    const start = next;
+    while (next < changes.length && isInRange(changes[next]?.[0] ?? '', child)) next += 1;
+    const isChanged = next > start || lost.some((damaged) => overlaps(damaged, child));
+    return { child, kept: isChanged ? undefined : stored[at], changes: changes.slice(start, next) };
+  });
   const items: Item[] = [];
   // Neighbours that both change are written together, so that pages fill up again after removals.
   let pending: Item[] = [];
@@ -116,19 +133,20 @@ async function editPage<Change>(pages: PageWriter, place: Place, edit: Edit<Chan
     for (const item of await writePages(pages, pending)) items.push(item);
     pending = [];
   };
-  let next = 0;
-  for (const [at, child] of childrenOf(place, stored).entries()) {
-    const start = next;
-    while (next < changes.length && isInRange(changes[next]?.[0] ?? '', child)) next += 1;
-    const kept = stored[at];
-    if (kept !== undefined && next === start && !lost.some((damaged) => overlaps(damaged, child))) {
-      await writePending();
-      items.push(kept);
-    } else
-      pending = pending.concat(
-        await editPage(pages, child, { ...edit, changes: changes.slice(start, next) }),
-      );
-    if (pending.length >= MAX_PENDING) await writePending();
+  while (children.length > 0) {
+    const group = children.splice(0, READ_TOGETHER);
+    const read = await Promise.all(
+      group.map(({ child, kept }) => (kept ? [] : itemsToEdit(pages, child, edit))),
+    );
+    for (const [at, { child, kept, changes }] of group.entries()) {
+      if (kept === undefined)
+        pending = pending.concat(await editPage(pages, child, read[at] ?? [], { ...edit, changes }));
+      else {
+        await writePending();
+        items.push(kept);
+      }
+      if (pending.length >= MAX_PENDING) await writePending();
+    }
   }
   await writePending();
   return items;
