@@ -11,8 +11,11 @@ import { requirePrograms } from '../support/programs.ts';
 
 await requirePrograms('python-clients', 'bash');
 
-/** Each is a shell with the process that it waits for: a group of its own, by `set -m`. */
-const endJobs = `set -m; trap 'for job in $(jobs -p); do kill -- -$job; done; wait' EXIT`;
+/**
+ * Each job is a shell and the program that it waits for, and `set -m` gives them a process group. The shell ends at once,
+ * while the program still writes files. So the program inherits a copy of the output, and `runShell` waits for that to close.
+ */
+const endJobs = `set -m; exec 9>&1; trap 'for job in $(jobs -p); do kill -- -$job; done' EXIT`;
 
 test('a server uses HSMs of another machine as the page says', { timeout: 120_000 }, async () => {
   const folder = await temporaryFolder();
