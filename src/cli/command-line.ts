@@ -33,7 +33,5 @@ export function withTarget(line: string, target: Target): string {
   // These commands log in to the HSMs as the tenant's users, which the operator cannot do.
   if (line.startsWith('lockholm hsm ')) return data === undefined ? line : insert(/.+/, { data });
   if (remote.profile || remote.endpointUrl) return `Ask the operator to run: ${line}`;
-  return data === undefined || line.startsWith('lockholm custody declare')
-    ? line
-    : insert(OPERATOR_COMMAND, { data });
+  return data === undefined ? line : insert(OPERATOR_COMMAND, { data });
 }

@@ -5,7 +5,7 @@ import { Failure } from './failure.ts';
 import { callOperator } from './operator-client.ts';
 import { print, printJson } from './output.ts';
 import { addServerOptions } from './program.ts';
-import { findSettingsFile } from './settings-file.ts';
+import { findSettingsFile, isSameFile } from './settings-file.ts';
 
 interface Options {
   readonly data: string;
@@ -27,11 +27,9 @@ export function registerReload(program: Command): void {
 
 /** The server reloads its own file, so changes in another one have no effect. */
 async function requireSameFile(ours: string | undefined, servers: string): Promise<void> {
-  if (ours === undefined) return;
-  const path = await realpath(ours);
-  if (servers !== '' && path === (await realpath(servers).catch(() => servers))) return;
+  if (ours === undefined || (await isSameFile(ours, servers))) return;
   throw new Failure(
-    `${path} was not applied: the server reads ${servers || 'no settings file'}. To use it, restart the server with --config.`,
+    `${await realpath(ours)} was not applied: the server reads ${servers || 'no settings file'}. To use it, restart the server with --config.`,
   );
 }
 

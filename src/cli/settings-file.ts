@@ -1,4 +1,5 @@
 import { lstatSync } from 'node:fs';
+import { realpath } from 'node:fs/promises';
 
 const DEFAULT_FILE = 'lockholm.yaml';
 
@@ -9,6 +10,10 @@ const DEFAULT_FILE = 'lockholm.yaml';
 export function findSettingsFile(flag: string | undefined): string | undefined {
   return flag ?? process.env.LOCKHOLM_CONFIG ?? (isOwnFile(DEFAULT_FILE) ? DEFAULT_FILE : undefined);
 }
+
+/** Whether `ours` is the settings file that a server has reported. `servers` is empty if it reads none. */
+export const isSameFile = async (ours: string, servers: string): Promise<boolean> =>
+  servers !== '' && (await realpath(ours)) === (await realpath(servers).catch(() => servers));
 
 function isOwnFile(path: string): boolean {
   try {

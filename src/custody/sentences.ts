@@ -72,6 +72,11 @@ export function gainWords(atom: string): string {
 const things = new Map([
   ['front', 'the server’s front process'],
   ['engine', 'the key engine'],
+  ['volume-host', 'the volume host'],
+  ['volume-key', 'the volume’s data key'],
+  ['volumes', 'the volumes on'],
+  ['unencrypted-content', 'the unencrypted content'],
+  ['object-bucket', 'the bucket with the objects'],
   ['data-folder', 'the data folder'],
   ['seal-file', 'the seal’s file'],
   ['seal', 'the seal'],
@@ -103,7 +108,7 @@ const wholeNames = new Map([
 ]);
 
 /** Keys are not named, because all subjects of a group share one picture. */
-function thing(name: string): string {
+export function thing(name: string): string {
   if (/^(?:[0-9a-f]{64}$|hsm-key:|customer-keys:)/.test(name)) return 'the key material';
   if (/^(?:arn:aws:kms:|sse-)/.test(name)) return 'the key';
   const [kind = '', ...id] = name.split(':');

@@ -1,6 +1,6 @@
-/** The custody table of a subject: for each actor and question the verdict, now and from the next start. */
+/** The cells of a subject's custody table: for an actor and a question the verdict, now and from the next start. */
 
-import { type Actor, actorsOf } from './actors.ts';
+import type { Actor } from './actors.ts';
 import { isUnknown, type Need, type Verdict, type Way } from './answers.ts';
 import { OBJECT_KEY } from './collect/names.ts';
 import { createDetection, type DetectionOf } from './detection.ts';
@@ -8,7 +8,7 @@ import type { Coalition } from './evaluate/coalition.ts';
 import type { Ways } from './evaluate/fixpoint.ts';
 import type { FactOf, Facts } from './facts.ts';
 import { keptSecrets } from './former-parties.ts';
-import { goal, type Judged, judge, materialsOf, type Question, type Subject } from './judge.ts';
+import { goal, type Judged, materialsOf, type Question, type Subject } from './judge.ts';
 import { type Clause, has, World } from './rules/clause.ts';
 import { exposuresOfMaterials } from './rules/exposed.ts';
 import { doubtAbout, isDestroyedEverywhere } from './rules/unknown.ts';
@@ -18,29 +18,6 @@ export interface Cell {
   readonly now: Verdict;
   /** The verdict after the next start, if replacing the software would change it. */
   readonly fromNextStart?: Verdict;
-}
-
-export interface TableRow {
-  readonly actor: Actor;
-  readonly cells: Readonly<Record<Question, Cell>>;
-}
-
-export interface Table {
-  readonly subject: Subject;
-  readonly at: string;
-  readonly materials: readonly string[];
-  readonly rows: readonly TableRow[];
-}
-
-/** Evaluates every question for every actor. Throws TooManyWays. */
-export function custodyTable(facts: Facts, subject: Subject): Table {
-  const judged = judge(facts, subject);
-  const verdicts = verdictsOf(judged);
-  const rows = actorsOf(judged).map((actor) => ({
-    actor,
-    cells: { M: verdicts(actor, 'M'), U: verdicts(actor, 'U'), P: verdicts(actor, 'P') },
-  }));
-  return { subject, at: facts.at, materials: judged.materials, rows };
 }
 
 /** Everybody who could ever have taken a copy, and when. */

@@ -1,6 +1,6 @@
 /** The eight ways to encrypt. Each is judged as a new key, with the facts of this server: docs/decisions/what-if.md. */
 
-import type { AccountId } from '../core/ids.ts';
+import { type AccountId, FIRST_ACCOUNT } from '../core/ids.ts';
 import type { WayId } from '../core/shapes/lockholm.ts';
 import type { MaterialHistory } from './collect/key-history.ts';
 import { HSMS_OF_A_STORE, hsmMonth, keyMonth } from './cost/cost.ts';
@@ -81,8 +81,8 @@ export const ways: Readonly<Record<WayId, Way>> = {
     about: 'The provider keeps only the bucket',
     usd: 0,
     steps: [
-      'Run Lockholm on your own machine, with HTTPS (--tls auto) and with its objects in a bucket of the provider: docs/operate/buckets.md.',
-      'On that machine, declare the set-up: lockholm custody declare --self-hosted ACCOUNT --provider nobody',
+      `On your own machine, declare the set-up: lockholm custody declare --self-hosted ${FIRST_ACCOUNT} --provider nobody --law owner=YOUR_COUNTRY`,
+      'Start Lockholm in the same folder, with HTTPS (--tls auto) and with its objects in a bucket of the provider: docs/operate/buckets.md.',
     ],
     supposed: { isOnOwnServer: true },
     material: newMaterial,

@@ -15,7 +15,11 @@ test('a printed command gets those flags of the current one that it accepts', ()
     ['lockholm hsm key list --user NAME', tenant],
     ['lockholm hsm key list', operator, 'lockholm hsm key list --data /srv/data'],
     ['lockholm reload', operator, 'lockholm reload --data /srv/data'],
-    ['lockholm custody declare --seal KEEPER', operator],
+    [
+      'lockholm custody declare --seal KEEPER',
+      operator,
+      'lockholm custody declare --data /srv/data --seal KEEPER',
+    ],
     ['Move the seal.', tenant],
   ] as const)
     assert.equal(withTarget(line, target), expected);

@@ -66,12 +66,14 @@ test('the first screen says what to choose and why, and marks a "what if"', asyn
   const blocks = (level: string) => page.locator(`.ways td.${level}`);
   await answer(page, /^Yes, for ever\. The US government can order Example Cloud to copy the key/);
   await page.getByText('without you, choose “Lockholm on your own machine”').waitFor();
+  await answer(page, /^Run Lockholm on your own machine.*becomes No\./);
+  await page.getByRole('definition').getByText('until that is cut off').waitFor();
   assert.equal(await blocks('for-ever').first().getAttribute('rowspan'), '5');
   assert.equal(await blocks('only-through').first().getAttribute('rowspan'), '8');
   await page.getByRole('rowheader', { name: /HSMs on this server.*\$2,337/ }).waitFor();
   await checkPage(page, 'home');
   await page.getByRole('button', { name: 'Show the steps' }).click();
-  await page.getByText('lockholm key-store create NEW_STORE').waitFor();
+  await page.getByText('lockholm custody declare --self-hosted').waitFor();
   await blocks('for-now').getByRole('button').nth(1).click();
   await answer(page, /^Yes, for now\. The key stays in your HSMs, but Example Cloud can use it/);
   await page.getByRole('button', { name: 'Show the path' }).click();

@@ -80,7 +80,7 @@ test('the pages with colours of their own pass axe in dark mode, and each starts
   await sees(page, 'What to do first');
   await checkAccessibility(page);
   await goTo(page, `/custody?${question}&if=stopped`);
-  await sees(page, 'The US government can order the provider to');
+  await sees(page, 'The US government can order the provider (law not declared) to');
   await sees(page, 'What if: nothing has been changed');
   await checkAccessibility(page);
   await page.evaluate('scrollTo(0, 200)');

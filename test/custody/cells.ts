@@ -1,9 +1,21 @@
 /** A custody table as text, to compare whole tables. */
+import { actorsOf } from '../../src/custody/actors.ts';
 import { cellText } from '../../src/custody/answers.ts';
 import type { Facts } from '../../src/custody/facts.ts';
-import type { Question, Subject } from '../../src/custody/judge.ts';
-import { custodyTable } from '../../src/custody/table.ts';
+import { judge, type Question, type Subject } from '../../src/custody/judge.ts';
+import { verdictsOf } from '../../src/custody/table.ts';
 import { KEY } from './arrangement.ts';
+
+/** Evaluates every question for every actor. Throws TooManyWays. */
+export function custodyTable(facts: Facts, subject: Subject) {
+  const judged = judge(facts, subject);
+  const verdicts = verdictsOf(judged);
+  const rows = actorsOf(judged).map((actor) => ({
+    actor,
+    cells: { M: verdicts(actor, 'M'), U: verdicts(actor, 'U'), P: verdicts(actor, 'P') },
+  }));
+  return { rows };
+}
 
 /** `<actor> <question>` -> cell. */
 export function cellsOf(facts: Facts, subject: Subject = { key: KEY }): ReadonlyMap<string, string> {

@@ -4,6 +4,7 @@ import { keyArn, newKeyId, type Region } from '../../src/core/ids.ts';
 import { type HsmCluster, type HsmFacts, noHsms } from '../../src/custody/collect/hsm-facts.ts';
 import type { KnownBackup, Machine, Sources } from '../../src/custody/collect/sources.ts';
 import type { Declared } from '../../src/custody/declarations.ts';
+import type { ReporterParts } from '../../src/custody/report/parts.ts';
 import { Reporter } from '../../src/custody/report/reporter.ts';
 import { joinChanges, untypedTable } from '../../src/platform/database/table.ts';
 import { keyRowId } from '../../src/services/kms/key.ts';
@@ -42,9 +43,11 @@ const checkpoint = { origin: '', size: 0, root: Buffer.alloc(32), note: '', key:
 const published = async () => ({ ...checkpoint, witnesses: [], earlier: [] });
 const tree = { confirmed: published, sign: async () => Buffer.alloc(64) };
 
-export function reporterOf({ rows, clock }: TestKms, given: Given = {}): Reporter {
+export const reporterOf = (kms: TestKms, given: Given = {}): Reporter => new Reporter(sourcesOf(kms, given));
+
+export function sourcesOf({ rows, clock }: TestKms, given: Given = {}): ReporterParts {
   const declared = given.declared ?? commandOnly;
-  return new Reporter({
+  return {
     rows,
     now: () => clock.now(),
     machine: async () => ({ ...machine, ...given.machine }),
@@ -65,7 +68,7 @@ export function reporterOf({ rows, clock }: TestKms, given: Given = {}): Reporte
     journal: { size: 0, catchUp: async () => {}, read: async function* () {} },
     tree,
     ...given.sources,
-  });
+  };
 }
 
 /** The account's one credential, which lies in the data folder too. */

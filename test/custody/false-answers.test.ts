@@ -11,10 +11,11 @@ import { callOperator } from '../../src/cli/operator-client.ts';
 import { rootArn } from '../../src/core/ids.ts';
 import { isSafe } from '../../src/core/levels.ts';
 import type { HsmCluster } from '../../src/custody/collect/hsm-facts.ts';
+import { setUpOf } from '../../src/custody/set-up.ts';
 import { createSealFile } from '../../src/engine/seal/file.ts';
 import { machineOf } from '../../src/operator/custody/machine.ts';
 import { settingSecrets } from '../../src/operator/custody/setting-files.ts';
-import { type Delivery, ISSUED } from '../../src/platform/audit/views/deliveries.ts';
+import { copiesTopic, type Delivery, ISSUED } from '../../src/platform/audit/views/deliveries.ts';
 import { RULES_ROW, rulesTable } from '../../src/platform/service/custodians/rules.ts';
 import type { CallSeal } from '../../src/seal/state.ts';
 import { ServerSeal } from '../../src/seal/supervisor/server-seal.ts';
@@ -25,7 +26,16 @@ import { s3Caller } from '../s3/s3-raw.ts';
 import { succeeded } from '../support/any-service.ts';
 import { ACCOUNT, OTHER_ACCOUNT, startKms } from '../support/kms.ts';
 import { overwriteRow } from '../support/rows.ts';
-import { backupAt, declare, type Given, HOST, hsmKey, inClusters, reporterOf } from './collected.ts';
+import {
+  backupAt,
+  declare,
+  type Given,
+  HOST,
+  hsmKey,
+  inClusters,
+  reporterOf,
+  sourcesOf,
+} from './collected.ts';
 import { startRunning } from './running.ts';
 
 const kms = await startKms();
@@ -37,6 +47,18 @@ const level = async (who: string, given: Given, subject = key) =>
   (await reporterOf(kms, given).ask(who, subject)).level;
 const ownMachine = declare('provider', { party: 'root', host: HOST });
 const sealElsewhere = { path: '/stick/seal', isThere: true, inDataFolder: false, onDataDisk: false };
+
+const cluster = (more: Partial<HsmCluster> = {}) =>
+  inClusters({
+    id: 'cluster-1',
+    mode: 'attended',
+    members: [{ id: 'hsm-1', host: HOST, user: undefined, isUnlocked: true, onDataDisk: true }],
+    backups: [],
+    open: undefined,
+    extractable: false,
+    store: { id: 'cks-1', isConnected: true, canConnect: true, passwordDiscarded: false, passwordSince: 0 },
+    ...more,
+  });
 
 test('an order reaches an operator under a law that contains it, is part of it, or has another name', async () => {
   const operatorUnder = (law: string): Given => ({
@@ -76,6 +98,54 @@ test('a seal that was copied out of the data folder is still there for a thief',
   assert.deepEqual([now, steps[0]], ['for-ever', 'Remove the file seal from the data folder.']);
 });
 
+test('the step that moves the seal also removes its copy', async () => {
+  const data = join(folder.path, 'with-copy');
+  await mkdir(data);
+  createSealFile(join(data, 'seal'));
+  await copyFile(join(data, 'seal'), join(data, 'seal.bak'));
+  const seal = new ServerSeal(join(data, 'seal'), () => ({ data, sealCommand: null, sealPkcs11: null }));
+  const machine = await machineOf({ data, seal: (call) => seal.call(call), endpoint: () => '' }, '::1');
+  const { steps } = await reporterOf(kms, { machine: { seal: machine.seal } }).ask('thief', key);
+  assert.match(steps.join('\n'), /^Move the seal to another disk.*\nRemove the file seal\.bak /);
+});
+
+test('a government that can read a copy without you leaves the original in doubt', async () => {
+  const backups = [backupAt(kms.clock.time + 1, { where: 'bucket' })];
+  const declared = [
+    ownMachine,
+    declare('law', { party: 'operator', law: 'DE' }),
+    declare('party', { party: 'Notary', kind: 'keeper', owner: 'operator' }),
+    declare('keeper', { party: 'Notary', secret: 'seal' }),
+    ...['Notary', 'backup-provider'].map((party) => declare('law', { party, law: 'US' })),
+  ];
+  kms.clock.time += 1000;
+  const original = await hsmKey(kms);
+  const given = { backups, declared, hsm: cluster() };
+  assert.equal(await level('US government', given), 'for-ever', 'the copy');
+  assert.equal(await level('US government', given, original), 'only-through');
+  const copy = { holder: key, of: '', first: 0, last: kms.clock.time, sessionKeyCreated: 0 };
+  const deliveries = async (topic: string) => (topic === copiesTopic(original) ? [copy] : []);
+  assert.equal(await level('US government', { ...given, sources: { deliveries } }, original), 'not-known');
+});
+
+test('the sentence of the set-up hides no administrator’s law, and no undeclared node', async () => {
+  const declared = [
+    ownMachine,
+    declare('law', { party: 'operator', law: 'DE' }),
+    declare('party', { party: 'alice', kind: 'root', owner: 'operator' }),
+    declare('law', { party: 'alice', law: 'US' }),
+  ];
+  const alone = await setUpOf(sourcesOf(kms, { declared }), ACCOUNT);
+  assert.deepEqual(alone.operatorLaws.toSorted(), ['DE', 'US']);
+  assert.notEqual(alone.machine, 'undeclared');
+  const present = [{ host: 'kms-2', user: 'lockholm', seal: sealElsewhere }];
+  const nodes = { present, ever: present, since: 0, hasPlainHttp: false };
+  assert.equal(
+    (await setUpOf(sourcesOf(kms, { declared, machine: { nodes } }), ACCOUNT)).machine,
+    'undeclared',
+  );
+});
+
 test('the credentials of a backup’s bucket give the backup to whoever reads their file', async () => {
   const { emptyKey, importInto } = importing(() => kms);
   const { Arn } = await emptyKey();
@@ -107,18 +177,6 @@ test('a secret of a setting is on the data disk unless its file is on another on
     'bucket-credentials': 'other disk',
   });
 });
-
-const cluster = (more: Partial<HsmCluster> = {}) =>
-  inClusters({
-    id: 'cluster-1',
-    mode: 'attended',
-    members: [{ id: 'hsm-1', host: HOST, user: undefined, isUnlocked: true, onDataDisk: true }],
-    backups: [],
-    open: undefined,
-    extractable: false,
-    store: { id: 'cks-1', isConnected: true, canConnect: true, passwordDiscarded: false, passwordSince: 0 },
-    ...more,
-  });
 
 test('the founder of a cluster is one party, by its account’s name and id', async () => {
   await overwriteRow(kms.rows, 'account', OTHER_ACCOUNT, { id: OTHER_ACCOUNT, name: 'partner', created: 0 });

@@ -9,9 +9,10 @@ import { explain, type Step } from '../../src/custody/explain.ts';
 import type { Fact, Facts } from '../../src/custody/facts.ts';
 import { type Judged, judge, type Question, questions } from '../../src/custody/judge.ts';
 import { UNKNOWN_PARTY } from '../../src/custody/rules/unknown.ts';
-import { custodyTable, verdictsOf } from '../../src/custody/table.ts';
+import { verdictsOf } from '../../src/custody/table.ts';
 import { rounds, seeded } from '../support/random.ts';
 import { BruteForce } from './brute-force.ts';
+import { custodyTable } from './cells.ts';
 import { positiveFact, randomFacts } from './random-facts.ts';
 
 const goals: Readonly<Record<Question, string>> = { M: 'has m', U: 'use k', P: 'pass k' };

@@ -135,6 +135,22 @@ test('the HTML page is complete, escapes every name, and loads no external resou
     assert.ok(page.includes(wanted), wanted);
 });
 
+test('the HTML page of one key has the next step, and no internal names', async () => {
+  const path = join(server.folder, 'key.html');
+  const { code, stderr } = await server.custody('report', 'payroll', '--html', path);
+  assert.equal(code, 0, stderr);
+  const page = await readFile(path, 'utf8');
+  assertBalanced(page);
+  assert.match(page, /Next: encrypt the data again under a key in HSMs.*<code>lockholm key-store create/s);
+  assert.match(page, /The operator’s staff is under /);
+  // The text in <code> is for typing, and so has the names that commands and settings accept.
+  const text = page.replaceAll(/<(style|code)>.*?<\/\1>|<[^>]*>/gs, ' ');
+  assert.doesNotMatch(
+    text,
+    /custody ask|\w\(|authority:|thief-of|-as-one|service-account|host-provider|(?:domain|hsm)-key|data-folder|seal-file/,
+  );
+});
+
 test('the HTML page summarises the main verdicts of several subjects', async () => {
   const { stdout } = await server.custody('report', '--json');
   const report = unpackReport(JSON.parse(stdout));
@@ -252,6 +268,7 @@ test('an answer has the level, the path, who would notice, and one next step', a
       'Yes, for ever. Release can change the software of this server, and take the key at the next start.',
     ],
     ['EU government', 'Yes, for ever. A government in the EU can order '],
+    ['US government', 'Yes, for ever. The US government can order the provider (law not declared) to '],
     ['strangers', 'No. Strangers can neither get the key nor have it used.'],
   ] as const) {
     const [first = ''] = (await ask(who)).lines;

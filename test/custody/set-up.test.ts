@@ -28,7 +28,6 @@ const [shop, guest] = [await newAccount('shop'), await newAccount('guest')];
 async function declareSetUp(options: Partial<Parameters<typeof declare>[0]>): Promise<void> {
   const config = join(server.folder, 'lockholm.yaml');
   await declare({ host: 'this', by: 'A', law: [], config, ...options }, { LOCKHOLM_DATA: server.data });
-  await callOperator(server.data, 'ReloadSettings', {});
 }
 
 /** Returns the level, which the operator and the tenant must agree on. */
@@ -54,6 +53,14 @@ test('a machine counts as rented until it is declared, also for those who run th
   await declareSetUp({ provider: 'nobody' });
   assert.equal(await level('US government', shop), 'no');
   assert.equal(await level('German government', shop), 'only-through');
+});
+
+test('a declaration in a file that the server does not read is reported as not in force', async () => {
+  const other = join(server.folder, 'other.yaml');
+  const { code, stderr } = await server.custody('declare', '--provider', 'Acme', '--config', other);
+  assert.equal(code, 0, stderr);
+  assert.match(stderr, /not in force yet: the server reads \S+lockholm\.yaml/);
+  assert.equal(await level('US government', shop), 'no');
 });
 
 test('for other accounts, those who run the server remain a provider', async () => {

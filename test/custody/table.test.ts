@@ -8,8 +8,9 @@ import { explain } from '../../src/custody/explain.ts';
 import type { Fact, Facts, FactWithoutBasis } from '../../src/custody/facts.ts';
 import { judge, type Question } from '../../src/custody/judge.ts';
 import { pathSteps, stepLines } from '../../src/custody/sentences.ts';
-import { custodyTable, exposuresOfSubject } from '../../src/custody/table.ts';
+import { exposuresOfSubject } from '../../src/custody/table.ts';
 import { arrange, cluster, KEY, MATERIAL, OBJECT } from './arrangement.ts';
+import { custodyTable } from './cells.ts';
 
 const basis = { basis: 'declared', by: 'counsel', at: '2026-11-01' } as const;
 const also = ({ at, facts }: Facts, ...more: readonly FactWithoutBasis[]): Facts => ({

@@ -1,17 +1,22 @@
 /** The comparison of the ways to encrypt, cell by cell, for the four set-ups of docs/reference/custody.md. */
 import assert from 'node:assert/strict';
 import { copyFile, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { Agent } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { S3 } from '@aws-sdk/client-s3';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { answerParagraphs } from '../../src/core/levels.ts';
 import { type CompareEncryptionResponse, type SetUp, wayIdValues } from '../../src/core/shapes/lockholm.ts';
 import { MAX_WORDS } from '../../src/custody/ask/ask.ts';
+import { authorityPath } from '../../src/operator/tls/authority-files.ts';
+import { readCredentials } from '../clients/environment.ts';
 import { temporaryFolder } from '../operator/node.ts';
 import { anyCaller, succeeded } from '../support/any-service.ts';
+import { bucketFlags, searchBucket, startLockholmStore } from '../support/buckets.ts';
 import { lockholm } from '../support/command-line.ts';
-import { startServer, type TestServer } from '../support/server.ts';
+import { startProcess, startServer, type TestServer } from '../support/server.ts';
 
 const words: Readonly<Record<string, string>> = {
   ever: 'Yes, for ever',
@@ -78,6 +83,11 @@ const cases: readonly Case[] = [
   },
 ];
 
+async function run(...command: readonly string[]): Promise<void> {
+  const { code, stderr } = await lockholm(command);
+  assert.equal(code, 0, stderr);
+}
+
 async function start(t: TestContext, declare: readonly string[]) {
   const folder = await temporaryFolder();
   const [config, data] = [join(folder.path, 'lockholm.yaml'), join(folder.path, 'data')];
@@ -87,15 +97,7 @@ async function start(t: TestContext, declare: readonly string[]) {
     await server.stop();
     await folder.remove();
   });
-  for (const command of declare.length === 0
-    ? []
-    : [
-        ['custody', 'declare', ...declare],
-        ['reload', '--data', data],
-      ]) {
-    const { code, stderr } = await lockholm([...command, '--config', config]);
-    assert.equal(code, 0, stderr);
-  }
+  if (declare.length > 0) await run('custody', 'declare', ...declare, '--config', config, '--data', data);
   return server;
 }
 
@@ -125,12 +127,62 @@ for (const [position, { name, declare, columns, others }] of cases.entries())
         assert.equal(Answer, expected[index], `${Who}, ${id}: ${text}`);
         // The tour checks the cells against real keys, and so the promise of a move to another way.
         if (Way) assert.equal(After?.Answer, expected[wayIdValues.indexOf(Way)], text);
+        // The first screen shows this step below its conclusion, which names the same way.
+        if (/^Yes/.test(Answer) && !(Who in always)) assert.equal(Way, 'own-server', text);
         assert.ok(text.split(' ').length <= MAX_WORDS && !Next.includes('listed steps'), text);
       }
     // The previous set-up, as a "what if", must get its own answers.
     const other = cases.at(position - 1) ?? assert.fail();
     assert.deepEqual(await columnsOf(server, other.setUp), { ...other.columns, ...always }, other.name);
   });
+
+test('the steps to a server on your own machine give the promised level', async () => {
+  await using closing = new AsyncDisposableStack();
+  const folder = await temporaryFolder();
+  closing.defer(() => folder.remove());
+  const store = await startLockholmStore();
+  closing.defer(() => store.stop());
+  const [config, theirs] = [join(folder.path, 'lockholm.yaml'), join(folder.path, 'provider.yaml')];
+  await run('custody', 'declare', ...(cases[1]?.declare ?? []), '--config', theirs);
+  const provider = await startProcess({ args: ['--config', theirs] });
+  closing.defer(async () => void (await provider.stop()));
+  const Who = 'US government';
+  const { Steps, After } = await callOperator(provider.data, 'AskCustody', {
+    Who,
+    Subject: 'way:default-key',
+  });
+
+  const [declaration = '', start = '', ...others] = Steps;
+  assert.deepEqual(others, []);
+  const command = declaration.split(': lockholm ')[1]?.replace('YOUR_COUNTRY', 'Germany') ?? assert.fail();
+  await run(...command.split(' '), '--config', config);
+  assert.match(start, /^Start Lockholm .*--tls auto.* objects in a bucket of the provider/);
+  const bucket = store.newPrefix();
+  const args = [
+    '--config',
+    config,
+    '--tls',
+    'auto',
+    '--objects',
+    bucket.url,
+    ...bucketFlags('objects', bucket),
+  ];
+  const own = await startProcess({ args });
+  closing.defer(async () => void (await own.stop()));
+
+  const s3 = new S3({
+    ...{ endpoint: own.endpoint, region: 'us-east-1', forcePathStyle: true },
+    credentials: readCredentials(own.credentialsFile),
+    requestHandler: { httpsAgent: new Agent({ ca: await readFile(authorityPath(own.data)) }) },
+  });
+  closing.defer(() => s3.destroy());
+  const Body = 'the salaries of this year';
+  await s3.createBucket({ Bucket: 'payroll' });
+  await s3.putObject({ Bucket: 'payroll', Key: 'a', Body });
+  const { Level, Because } = await callOperator(own.data, 'AskCustody', { Who, Subject: 's3://payroll' });
+  assert.deepEqual([After?.Level, Level], ['no', 'no'], Because);
+  assert.deepEqual(await searchBucket(store, bucket, [Body]), []);
+});
 
 test('the table in the README has the expected answers', async () => {
   const readme = await readFile(join(import.meta.dirname, '..', '..', 'README.md'), 'utf8');

@@ -17,7 +17,7 @@ import { AnswerPanel } from './answer.tsx';
 import { useCustody, useFindingPages } from './queries.ts';
 import { parents } from './question.ts';
 import { readerOf, useAccount } from './subjects.tsx';
-import { Assumptions, capitalize, Palette, Sentences, Verdict, Warnings } from './verdict.tsx';
+import { Assumptions, capitalize, Legend, Palette, Sentences, Verdict, Warnings } from './verdict.tsx';
 import { WayTable } from './ways.tsx';
 import './report.css';
 
@@ -145,6 +145,7 @@ function Report({ comparison, pages, time }: ReportProps) {
         })}
         <section>
           <h3>What the answers mean and assume</h3>
+          <Legend />
           <Assumptions more={comparison.Supposed} />
         </section>
       </Palette>

@@ -19,7 +19,7 @@ import { useCustody } from './queries.ts';
 import { allChanges, changes, inputOf, parents, type Question, useQuestion } from './question.ts';
 import { Readers } from './readers.tsx';
 import { AskForm } from './subjects.tsx';
-import { Assumptions, capitalize, Palette, Sentences, toneOf, Warnings } from './verdict.tsx';
+import { Assumptions, capitalize, Legend, Palette, Sentences, toneOf, Warnings } from './verdict.tsx';
 
 export function SubjectPage() {
   const [question] = useQuestion();
@@ -116,6 +116,7 @@ function Explorer({ today }: { readonly today: DescribeCustodyResponse }) {
           </ExpandableSection>
         ))}
         <ExpandableSection headerText="What the answers assume">
+          <Legend />
           <Assumptions more={[]} />
         </ExpandableSection>
         <ExpandableSection headerText="Equivalent command">

@@ -43,27 +43,23 @@ export const Verdict = ({ rating: { Level, Answer }, tone = Level }: VerdictProp
   </span>
 );
 
+/** Defines the levels, from worst to best. */
 export const Legend = () => (
-  <div className="legend">
-    Worst
+  <dl className="legend">
     {levels.map((Level) => (
-      <span key={Level} className={`chip ${Level}`} title={levelStyles[Level].meaning}>
-        <Verdict rating={{ Level, Answer: levelWords(Level) }} />
-      </span>
+      <div key={Level}>
+        <dt className={`chip ${Level}`}>
+          <Verdict rating={{ Level, Answer: levelWords(Level) }} />
+        </dt>
+        <dd>{levelStyles[Level].meaning}</dd>
+      </div>
     ))}
-    best
-  </div>
+  </dl>
 );
 
-/** Explains the levels, and lists what all answers assume. */
+/** Lists what all answers assume. */
 export const Assumptions = ({ more }: { readonly more: readonly string[] }) => (
-  <Sentences
-    all={[
-      ...levels.map((level) => `${levelWords(level)}: ${levelStyles[level].meaning}`),
-      ...assumptions,
-      ...more,
-    ]}
-  />
+  <Sentences all={[...assumptions, ...more]} />
 );
 
 export const Sentences = ({ all }: { readonly all: readonly string[] }) => (

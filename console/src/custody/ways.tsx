@@ -13,6 +13,8 @@ const dollars = new Intl.NumberFormat('en', {
   trailingZeroDisplay: 'stripIfInteger',
 });
 
+export const PRICES = 'The fees are what AWS would charge for each way. Your own hardware costs extra.';
+
 /** The page on which a way begins. The others begin with commands. */
 const starts: Readonly<Partial<Record<WayId, string>>> = {
   'default-key': '/buckets/_create',
@@ -42,7 +44,7 @@ export function WayTable({ comparison: { Parties, Ways }, choice }: WayTableProp
         <tr>
           <th scope="col">
             <strong>Way to encrypt</strong>
-            <Line text="for a new key" price="a month on AWS" />
+            <Line text="for a new key" price="AWS’s monthly fee" />
           </th>
           {Parties.map(({ Actor, Name, Role }, column) => (
             <th key={Actor} scope="col" className={look(column)}>

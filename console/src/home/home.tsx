@@ -5,7 +5,7 @@ import Select from '@cloudscape-design/components/select';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { useMutation } from '@tanstack/react-query';
 import { useRef, useState } from 'react';
-import { rowSpanOf } from '../../../src/core/levels.ts';
+import { isSafe, rowSpanOf } from '../../../src/core/levels.ts';
 import { isAccessDenied } from '../api/error.ts';
 import { type CompareEncryptionResponse, lockholm, type SetUp } from '../api/lockholm.ts';
 import { ErrorAlert } from '../components/error-alert.tsx';
@@ -17,7 +17,7 @@ import { useCustody } from '../custody/queries.ts';
 import { custodyPath } from '../custody/question.ts';
 import { SetUpSentence } from '../custody/set-up.tsx';
 import { Assumptions, Legend, Warnings } from '../custody/verdict.tsx';
-import { type Cell, WayTable } from '../custody/ways.tsx';
+import { type Cell, PRICES, WayTable } from '../custody/ways.tsx';
 import './home.css';
 
 const NOT_ALLOWED =
@@ -97,7 +97,10 @@ function Comparison({
   readonly setUp?: SetUp;
 }) {
   const { Parties, Ways, Conclusion } = comparison;
-  const government = Parties.findIndex(({ Actor }) => Actor.startsWith('authority:'));
+  // The first answer is about a party that the conclusion advises against, so that both name the same way.
+  const government = Parties.findIndex(
+    ({ Actor }, column) => Actor.startsWith('authority:') && !isSafe(Ways[0]?.Ratings[column]?.Level ?? 'no'),
+  );
   const [chosen, setChosen] = useState<Cell>({ row: 0, column: Math.max(government, 0) });
   const [shown, show] = useState<'path' | 'assumptions'>();
   const toggle = (part: typeof shown) => show(shown === part ? undefined : part);
@@ -142,8 +145,9 @@ function Comparison({
         </Loaded>
       </div>
       {shown === 'path' && asked.data && <Proof key={`${who} ${Subject}`} answer={asked.data} />}
+      <Legend />
       <footer>
-        <Legend />
+        <span className="small">{PRICES}</span>
         <Button
           variant="inline-link"
           ariaExpanded={shown === 'assumptions'}

@@ -5,7 +5,7 @@ import { addProfileOptions } from '../api-profile.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 import { paragraph, textTable } from '../text-layout.ts';
-import { type CustodyOptions, callCustody } from './connection.ts';
+import { type CustodyOptions, callCustody, isTenant } from './connection.ts';
 
 const PIPE_WIDTH = 120;
 
@@ -21,6 +21,7 @@ export function registerCompare(custody: Command): void {
     const lines = [
       ...found.Warnings.flatMap((warning) => [...paragraph(`WARNING: ${warning}`, width), '']),
       `Can they read the data of account ${found.Account} without you?`,
+      ...(isTenant(options) ? [] : ['This is the first account. For another one, use its --profile.']),
       ...paragraph(setUpWords(found.SetUp), width),
       '',
       ...textTable(comparisonRows(found), width),

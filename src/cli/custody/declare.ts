@@ -5,9 +5,12 @@ import { type Law, parseLaw, unknownLaw } from '../../core/laws.ts';
 import { processUser } from '../../core/process-user.ts';
 import { OWNER } from '../../custody/collect/names.ts';
 import { OPERATOR } from '../../custody/facts.ts';
+import { loadSettings } from '../../settings/settings.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { ask, type Terminal, terminal } from '../hsm/prompt.ts';
-import { print, printJson, quoteForShell } from '../output.ts';
+import { askServer, OperatorFailure } from '../operator-client.ts';
+import { print, printJson, printNotice, quoteForShell } from '../output.ts';
+import { isSameFile } from '../settings-file.ts';
 import { DeclarationsFile, type DeclaredItem, type Replacement } from './declarations-file.ts';
 import {
   IN_MACHINE,
@@ -22,6 +25,7 @@ import {
 import { DeclaredNames } from './declared-names.ts';
 
 interface Options {
+  readonly data?: string;
   readonly config?: string;
   readonly host: string;
   readonly selfHosted?: string;
@@ -54,6 +58,7 @@ export function registerDeclare(custody: Command): void {
     )
     .option('--by <name>', 'who declares it', processUser())
     .option('--host <name>', 'which machine it is about', hostname())
+    .option('--data <folder>', 'data folder of the server (LOCKHOLM_DATA; default: ./data)')
     .option('--config <file>', `the server's settings file (LOCKHOLM_CONFIG; default: ./${DEFAULT_FILE})`)
     .option('--json', 'print the declared facts as JSON')
     .addHelpText(
@@ -63,7 +68,10 @@ export function registerDeclare(custody: Command): void {
     .action((options: Options) => declare(options, process.env));
 }
 
-/** Writes the answers from the options to the settings file as facts. Prompts for them if none was given. */
+/**
+ * Writes the answers from the options to the settings file as facts, and applies them to the server if it is running.
+ * Prompts for the answers if none was given.
+ */
 export async function declare(
   options: Options,
   env: Readonly<NodeJS.ProcessEnv>,
@@ -80,7 +88,10 @@ export async function declare(
   const save = (answer: Replacement) => file.replace(answer, { by: options.by, at: today });
   const { host } = options;
   const answers = isAnswered ? options : await promptForAnswers(file, host, on);
-  const known = await DeclaredNames.open(file.isNew ? undefined : path, env);
+  const { LOCKHOLM_CONFIG: _, ...others } = env;
+  const flags = { config: file.isNew ? undefined : path, data: options.data };
+  const { data } = loadSettings({ flags, env: others, cwd: process.cwd() });
+  const known = await DeclaredNames.open(data);
   const accounts = names(answers.selfHosted);
   if (accounts.length > 0)
     save(selfHostedReplacement(accounts.flatMap((name) => (name === NOBODY ? [] : known.accountId(name)))));
@@ -93,12 +104,25 @@ export async function declare(
   for (const [name, laws] of answers.law.map(lawOf))
     save(lawReplacement(known.party(name, file.facts), laws, file.facts));
   await file.write();
+  const obstacle = await applyToServer(path, data);
   if (options.json) printJson(file.facts);
-  else
-    print(
-      `${file.facts.length} facts are declared in ${path}.\nTo apply them: lockholm reload --config ${quoteForShell(path)}` +
-        (file.isNew ? `\nIf the server is stopped: lockholm serve --config ${quoteForShell(path)}` : ''),
-    );
+  else print(`${file.facts.length} facts are declared in ${path}.${obstacle ? '' : ' They are in force.'}`);
+  if (obstacle) printNotice(obstacle);
+}
+
+/** Reloads the settings of the server on `data`. Returns why the facts in `path` may not be in force, if so. */
+async function applyToServer(path: string, data: string): Promise<string | undefined> {
+  const config = `--config ${quoteForShell(path)}`;
+  try {
+    const reloaded = await askServer(data, 'ReloadSettings', {});
+    if (reloaded === undefined)
+      return `They are not in force yet: no server answers on ${data}. Start it with ${config}, or run: lockholm reload --data FOLDER ${config}`;
+    if (await isSameFile(path, reloaded.SettingsFile)) return undefined;
+    return `They are not in force yet: the server reads ${reloaded.SettingsFile || 'no settings file'}. Restart it with ${config}`;
+  } catch (error) {
+    if (error instanceof OperatorFailure) return `They may not be in force yet. ${error.message}`;
+    throw error;
+  }
 }
 
 type Answers = Pick<Options, 'selfHosted' | 'provider' | 'root' | 'seal' | 'law'>;

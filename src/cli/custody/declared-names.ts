@@ -4,7 +4,6 @@ import { didYouMean } from '../../core/did-you-mean.ts';
 import { parseAccountId } from '../../core/ids.ts';
 import { builtInParties } from '../../custody/collect/names.ts';
 import type { Custodians } from '../../operator/custodians/operations/describe-custodians.ts';
-import { loadSettings } from '../../settings/settings.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { askServer } from '../operator-client.ts';
 import type { DeclaredItem } from './declarations-file.ts';
@@ -22,10 +21,8 @@ export class DeclaredNames {
     this.#server = server;
   }
 
-  /** `config` is the settings file, if it exists. */
-  static async open(config: string | undefined, env: Readonly<NodeJS.ProcessEnv>): Promise<DeclaredNames> {
-    const { LOCKHOLM_CONFIG: _, ...others } = env;
-    const { data } = loadSettings({ flags: { config }, env: others, cwd: process.cwd() });
+  /** `data` is the server's data folder. */
+  static async open(data: string): Promise<DeclaredNames> {
     const [listed, described] = await Promise.all([
       askServer(data, 'ListAccounts', {}),
       askServer(data, 'DescribeCustodians', {}),
@@ -67,7 +64,7 @@ export class DeclaredNames {
     const hint = didYouMean(name, known);
     const stopped =
       this.#server === undefined && hint === ''
-        ? ' To name an account or a custodian, start the server and set LOCKHOLM_DATA, or use the account’s id.'
+        ? ' To name an account or a custodian, start the server and name its folder with --data, or use the account’s id.'
         : '';
     return new Failure(`There is no ${what} ${JSON.stringify(name)}${hint}.${stopped}`, EXIT_USAGE);
   }

@@ -3,8 +3,8 @@ import type { Command } from 'commander';
 import { printable } from '../../core/printable.ts';
 import type { ReportCustodyResponse } from '../../core/shapes/lockholm.ts';
 import { breachesOf, type Condition, ConditionError, parseCondition } from '../../custody/fail-if.ts';
-import { reportPage } from '../../custody/html/page.ts';
-import { withDistinctAliases } from '../../custody/report/overview.ts';
+import { type PageExtras, reportPage } from '../../custody/html/page.ts';
+import { withDistinctAliases, worstParty } from '../../custody/report/overview.ts';
 import { type PackedReport, packReport, unpackReport } from '../../custody/report/packed.ts';
 import type { Report } from '../../custody/report/report.ts';
 import { mergePages, signedReportFile } from '../../custody/report/signed.ts';
@@ -50,10 +50,9 @@ export function registerReport(custody: Command): void {
     else
       print(reportText(withDistinctAliases(report), process.stdout.columns ?? PIPE_WIDTH, details, options));
     if (html !== undefined) {
-      const ways =
-        subject || options.stopped ? undefined : await callCustody(options, 'CompareEncryption', {});
+      const page = reportPage(withDistinctAliases(report), await fetchExtras(options, subject, report));
       // The report is confidential, so only the file's owner may read it.
-      await replaceFileDurably(resolve(html), reportPage(withDistinctAliases(report), ways), 0o600);
+      await replaceFileDurably(resolve(html), page, 0o600);
       if (!json) print(`The report was written to ${resolve(html)}.`);
     }
     check(report, conditions);
@@ -90,6 +89,20 @@ async function fetchReport(options: Options, subject: string | undefined): Promi
   }
   if (options.signed !== undefined) await saveSigned(resolve(options.signed), answers);
   return mergePages(pages);
+}
+
+/** The page of everything begins with the ways to encrypt. That of one subject has the next step. */
+async function fetchExtras(
+  options: Options,
+  subject: string | undefined,
+  report: Report,
+): Promise<PageExtras> {
+  if (subject === undefined)
+    return options.stopped ? {} : { ways: await callCustody(options, 'CompareEncryption', {}) };
+  const Who = report.subjects[0] && worstParty(report.subjects[0]);
+  return Who === undefined
+    ? {}
+    : { answer: await callCustody(options, 'AskCustody', { Who, Subject: subject }) };
 }
 
 async function saveSigned(path: string, answers: readonly ReportCustodyResponse[]): Promise<void> {

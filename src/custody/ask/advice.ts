@@ -1,9 +1,12 @@
 /**
  * Finds the next step: the smallest change that raises an actor's level and leaves the data usable. Each change is
  * applied to the subject's facts and evaluated, so the level that it promises is computed like any other.
+ *
+ * A way to encrypt has no data yet, so there is nothing to move in stages. Against the provider and governments, its
+ * next step is the first way that keeps them out, as in the conclusion of compare.ts.
  */
 
-import { compareLevels, type Level } from '../../core/levels.ts';
+import { compareLevels, isYes, type Level } from '../../core/levels.ts';
 import type { WayId } from '../../core/shapes/lockholm.ts';
 import { type Cuts, isCut, type Permit } from '../collect/access-path.ts';
 import { isPresent } from '../collect/key-history.ts';
@@ -13,6 +16,7 @@ import type { CollectedEvidence } from '../report/evidence.ts';
 import type { FoundSubject } from '../report/found-subject.ts';
 import { joinWords } from '../report/party-names.ts';
 import type { Rating } from '../report/report.ts';
+import { wayNamed } from '../ways.ts';
 import type { FoundActors } from './find-actors.ts';
 import { Ladder, withFacts } from './ladder.ts';
 import { groupOfActor, sameActorIn } from './main-parties.ts';
@@ -68,8 +72,15 @@ export async function advise(asked: AdviceRequest): Promise<Advice | undefined> 
   // A key on this server is worse than the present one unless the provider has that one too.
   const isHere = found.keys.every(({ materials }) => materials.every(isPresent));
   const ways = [...(isHere ? (['customer-key'] as const) : []), 'own-hsms', 'own-server'] as const;
-  for (const way of [undefined, ...ways]) {
-    const smallest = await smallestOf(request, inPlace, way ? [moveTo(way, request)] : []);
+  const trials = levelsToExceed(asked).flatMap((above) =>
+    [undefined, ...ways].map((way) => ({ above, way })),
+  );
+  for (const { above, way } of trials) {
+    const smallest = await smallestOf(
+      { ...request, level: above },
+      inPlace,
+      way ? [moveTo(way, request)] : [],
+    );
     if (smallest === undefined) continue;
     const { needed, after } = smallest;
     const isProvidersDataLeft =
@@ -89,6 +100,14 @@ export async function advise(asked: AdviceRequest): Promise<Advice | undefined> 
     };
   }
   return undefined;
+}
+
+/** Returns the levels that a step should exceed, in the order in which they are tried. */
+function levelsToExceed({ found, level, actors, ladder }: AdviceRequest): readonly Level[] {
+  const isChoosing =
+    wayNamed(found.name) !== undefined &&
+    actors.every((actor) => ['provider', 'government'].includes(groupOfActor(ladder.judged, actor)));
+  return isChoosing && isYes(level) ? ['not-known', level] : [level];
 }
 
 /** Returns `move` and as few of `optional` as raise the level, or undefined if all of them together do not. */

@@ -3,6 +3,8 @@
  *
  * 1. A government is the parties under its law, without yours. Any government can order its own residents, so counting
  *    you would give the same "Yes" for every way to encrypt. If it needs an order to you, it gets "Only through you".
+ *    A government that cannot order you keeps those of your people who are declared under its law, because it can
+ *    order them without you.
  * 2. A "No" must hold while the data is in use. A disconnected key store keeps everybody out, but only until you need
  *    the data again. If reconnecting would change a "No", it becomes "Only through you".
  */

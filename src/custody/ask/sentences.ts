@@ -8,7 +8,7 @@ import { doubtOf } from '../doubts.ts';
 import type { Step } from '../explain.ts';
 import type { Judged } from '../judge.ts';
 import { ONLY_IN_LOG } from '../report/checkpoint.ts';
-import { capitalize, namesOf, partyWords } from '../report/party-names.ts';
+import { capitalize, namesOf, partyWords, UNDECLARED_AUTHORITY } from '../report/party-names.ts';
 import { ruleNumbers as rules } from '../rules/clause.ts';
 import { pathOf, type Standing } from './ladder.ts';
 import { groupOfActor, groupOfParty, memberName, nameOfActor } from './main-parties.ts';
@@ -57,8 +57,15 @@ function agentWords(judged: Judged, actor: Actor, proof: Step): string {
     .filter((party) => actor.parties.includes(party));
   const name = nameOfActor(judged, actor);
   if (members.length === 0) return `${actor.kind === 'strangers' ? ANYBODY : name} can`;
-  if (actor.kind === 'authority') return `${name} can order ${memberWords(judged, members)} to`;
+  if (actor.kind === 'authority')
+    return `${name} can order ${memberWords(judged, members)}${assumedLawWords(judged, actor, members)} to`;
   return `${['provider', 'strangers', 'thief'].includes(actor.kind) ? memberWords(judged, members) : name} can`;
+}
+
+/** Marks an order that reaches its members only because a party without a declared law is under every law. */
+function assumedLawWords({ world }: Judged, government: Actor, members: readonly string[]): string {
+  const hasLaw = (member: string) => world.each('law').some(({ party }) => party === member);
+  return government.id === UNDECLARED_AUTHORITY || members.every(hasLaw) ? '' : ' (law not declared)';
 }
 
 const memberWords = (judged: Judged, members: readonly string[]): string =>

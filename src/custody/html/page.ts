@@ -1,7 +1,9 @@
 /** The custody report as an HTML page. */
 
-import type { CompareEncryptionResponse } from '../../core/shapes/lockholm.ts';
+import { answerParagraphs } from '../../core/levels.ts';
+import type { AskCustodyResponse, CompareEncryptionResponse } from '../../core/shapes/lockholm.ts';
 import { crosswalk } from '../report/crosswalk.ts';
+import { declarationWords, nameWords } from '../report/declaration-words.ts';
 import { findingsOf } from '../report/findings.ts';
 import { legend, notices, receivers, validity } from '../report/footer.ts';
 import { groupAlike } from '../report/overview.ts';
@@ -13,8 +15,15 @@ import { pathPictures } from './picture.ts';
 import { style } from './style.ts';
 import { figureList, folded, list, subjectSection } from './subject.ts';
 
-/** Renders a self-contained document, without scripts or external fonts and images. It begins with `ways`. */
-export function reportPage(report: Report, ways?: CompareEncryptionResponse): string {
+/** The parts of a page that are not in the report itself. */
+export interface PageExtras {
+  readonly ways?: CompareEncryptionResponse;
+  /** The worst answer about the subject that was asked for. */
+  readonly answer?: AskCustodyResponse;
+}
+
+/** Renders a self-contained document, without scripts or external fonts and images. It begins with the extras. */
+export function reportPage(report: Report, { ways, answer }: PageExtras = {}): string {
   const { subjects, omitted, declared, cost, host, validAt } = report;
   const [only, ...others] = subjects;
   const what = only === undefined || others.length > 0 || ways ? 'your data' : shortName(only);
@@ -30,10 +39,11 @@ export function reportPage(report: Report, ways?: CompareEncryptionResponse): st
 ${report.warnings.map((warning) => html`<p class="warning">${warning}</p>\n`)}${supposition(report).map((line) => html`<p>${line}</p>`)}</header>
 <main>
 ${ways ? comparison(ways) : ''}
+${answer ? answerSection(answer) : ''}
 ${overview(subjects, idOf)}
 ${easiestPath(report)}
 ${subjects.length > 1 ? html`<h2>In detail</h2>` : ''}
-${sections.map((each, i) => subjectSection(each, { at: validAt.time, id: `subject-${i + 1}`, isOnly: subjects.length === 1 }))}
+${sections.map((each, i) => subjectSection(each, { at: validAt.time, id: `subject-${i + 1}`, isOnly: subjects.length === 1, isAnswered: answer !== undefined && i === 0 }))}
 ${list('Custodians', report.custodians)}
 ${list(
   'Not judged',
@@ -58,8 +68,8 @@ ${folded(
   'What people declared, and what nobody did',
   html`${list(
     'Declared',
-    declared.map(({ fact, by, at }) => `${fact}, by ${by}, ${at}`),
-  )}${list('Former declarations', before(report))}${undeclaredTable(report)}`,
+    declared.map(({ fact, by, at }) => `${declarationWords(fact)}, by ${by}, ${at}`),
+  )}${list('Former declarations', before(report, declarationWords))}${undeclaredTable(report)}`,
 )}
 ${receivers(report).length === 0 ? html`` : folded('Who received plaintext or data keys', list('Principals', receivers(report)))}
 </section></main><footer>
@@ -68,6 +78,15 @@ ${notices.map((notice) => html`<p class="soft">${notice}</p>\n`)}
 <p class="soft">${validity(report)}</p></footer></body></html>
 `;
   return page.toString();
+}
+
+function answerSection({ Answer, Because, Noticed, Next, After, Steps }: AskCustodyResponse): Html {
+  const paragraphs = answerParagraphs([Answer, Because, Noticed], Next, After?.Answer);
+  // A command starts in lower case, and work by hand is a sentence.
+  const steps = Steps.map(
+    (step) => html`<li>${/^[A-Z]/.test(step) ? step : html`<code>${step}</code>`}</li>\n`,
+  );
+  return html`<section>${paragraphs.map((text) => html`<p><b>${text}</b></p>\n`)}${steps.length === 0 ? '' : html`<ol>${steps}</ol>`}</section>`;
 }
 
 /** Sections are folded if there are several, so the path of the first finding is shown above them. */
@@ -83,7 +102,7 @@ const dateOf = (time: string): string => `${time.slice(0, 10)} ${time.slice(11, 
 function undeclaredTable({ unknown }: Report): Html {
   if (unknown.length === 0) return html``;
   return html`<h3>${UNDECLARED}</h3><p class="soft">${HOW_TO_DECLARE}</p><table class="stacked"><thead><tr><th scope="col">Nobody declared</th><th scope="col">Assumed</th><th scope="col">Declare</th></tr></thead><tbody>
-${unknown.map(({ about, assumed, names, declare }) => html`<tr><th scope="row">${about}<br><span class="soft">${names.join(', ')}</span></th><td data-label="assumed">${assumed}</td><td data-label="declare"><code>${declare}</code></td></tr>\n`)}
+${unknown.map(({ about, assumed, names, declare }) => html`<tr><th scope="row">${about}<br><span class="soft">${names.map(nameWords).join(', ')}</span></th><td data-label="assumed">${assumed}</td><td data-label="declare"><code>${declare}</code></td></tr>\n`)}
 </tbody></table>`;
 }
 

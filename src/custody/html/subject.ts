@@ -5,11 +5,20 @@ import type { Figure } from '../cost/cost.ts';
 import { questions } from '../judge.ts';
 import { findingsOf } from '../report/findings.ts';
 import { askHint, shownAnswers } from '../report/overview.ts';
-import { actorWords, capitalize, namesOf } from '../report/party-names.ts';
+import { actorWords, capitalize, namesOf, partyWords } from '../report/party-names.ts';
 import type { LineageReport, RatedParty, Rating, RowReport, SubjectReport } from '../report/report.ts';
 import { aboutWords, exposureLines, origins, received, shortName, verdictWords } from '../report/words.ts';
+import { thing } from '../sentences.ts';
 import { type Html, html } from './escape.ts';
 import { pathPictures } from './picture.ts';
+
+interface SectionOptions {
+  readonly at: string;
+  readonly id: string;
+  readonly isOnly: boolean;
+  /** Whether the page already has the next step for these subjects. */
+  readonly isAnswered: boolean;
+}
 
 /**
  * Renders subjects with the same answers. If there are several sections, each is folded, since the table above
@@ -17,11 +26,11 @@ import { pathPictures } from './picture.ts';
  */
 export function subjectSection(
   alike: readonly SubjectReport[],
-  { at, id, isOnly }: { readonly at: string; readonly id: string; readonly isOnly: boolean },
+  { at, id, isOnly, isAnswered }: SectionOptions,
 ): Html {
   const [subject] = alike;
   if (subject === undefined) return html``;
-  const more = [...askHint(subject), ...subject.notes];
+  const more = [...(isAnswered ? [] : askHint(subject)), ...subject.notes];
   const about = html`<p class="soft">${aboutWords(subject).join(', ')}</p>`;
   const names = namesOf(alike.map(shortName));
   const [picture = '', ...pictures] = pathPictures(subject, at, names);
@@ -70,15 +79,28 @@ function questionsRow({ actor, cells }: RowReport): Html {
 function history(subject: SubjectReport): Html {
   const { name, account, aliases, lineage, cost, handedOut } = subject;
   return html`<p class="soft">${[name, `account ${account}`, ...aliases].join(' · ')}</p>
-${lineage.map((each) => material(each, exposureLines(subject, each.material)))}
+${lineage.map((each) => material(each, exposureLines(subject, each.material, partyWords)))}
 ${figureList('Cost at list price', cost)}
 ${handedOut === undefined ? html`` : list('Handed out', [`${handedOut.ciphertexts} ciphertexts`, ...handedOut.received.map(received)])}`;
 }
 
+/** KMS reports the ids of its materials. The other ids exist only in facts. */
+const materialWords = (id: string): Html | string =>
+  /^[0-9a-f]{64}$/.test(id) ? html`Key material <code>${id}</code>` : capitalize(thing(id));
+
+const holderNames: Readonly<Record<string, string>> = {
+  engine: 'the key engine (unencrypted)',
+  store: 'the database (encrypted)',
+  outside: 'somebody outside this server',
+};
+
+const holderWords = ({ place }: { readonly place: string }): string =>
+  holderNames[place] ?? place.replace(/^hsm:/, 'the HSMs of ');
+
 function material(lineage: LineageReport, exposed: readonly string[]): Html {
   const { material: id, events, inBackups, outlivedByBackup, sameAs, objects } = lineage;
-  return html`<h3>Material <code>${id}</code></h3><ul>
-${events.map(({ event, time, entry, holders }) => html`<li>${event} ${time}, journal entry <code>${entry}</code>; held by ${holders.map(({ place, under }) => `${place} (${under})`).join(', ') || 'nobody on record'}</li>\n`)}
+  return html`<h3>${materialWords(id)}</h3><ul>
+${events.map(({ event, time, entry, holders }) => html`<li>${event} ${time}, journal entry <code>${entry}</code>; held by ${holders.map(holderWords).join(', ') || 'nobody on record'}</li>\n`)}
 ${origins(lineage).map((origin) => html`<li>${origin}</li>\n`)}
 ${exposed.map((those) => html`<li>Could have taken a copy: ${those}</li>\n`)}
 ${inBackups.length === 0 ? html`` : html`<li>In backups ${inBackups.join(', ')}${outlivedByBackup ? html`, <strong>although it is destroyed</strong>` : ''}</li>`}

@@ -44,13 +44,22 @@ export function overviewOf(subjects: readonly SubjectReport[]): Overview {
 export const shownAnswers = ({ answers }: SubjectReport): readonly RatedParty[] =>
   answers.filter(({ isMain, group, level }) => isMain || (group === 'strangers' && level !== 'no'));
 
-/** Names the command that explains the worst answer of a main party, unless all of them are safe. */
-export function askHint({ answers, name }: SubjectReport): readonly string[] {
-  const worst = worstLevel(answers.flatMap(({ isMain, level }) => (isMain ? level : [])));
-  const who = answers.find(({ level }) => level === worst)?.actor ?? '';
-  return isSafe(worst)
+/** Returns the main party with the worst answer, by a name that `custody ask` accepts, unless all of them are safe. */
+export function worstParty({ answers }: SubjectReport): string | undefined {
+  const main = answers.filter(({ isMain }) => isMain);
+  const worst = worstLevel(main.map(({ level }) => level));
+  const party = isSafe(worst) ? undefined : main.find(({ level }) => level === worst);
+  return party?.group === 'government' ? party.name : party?.actor;
+}
+
+/** Names the command that explains the answer of that party. */
+export function askHint(subject: SubjectReport): readonly string[] {
+  const who = worstParty(subject);
+  return who === undefined
     ? []
-    : [`For the path and the next step: lockholm custody ask ${[who, name].map(quoteForShell).join(' ')}`];
+    : [
+        `For the path and the next step: lockholm custody ask ${[who, subject.name].map(quoteForShell).join(' ')}`,
+      ];
 }
 
 /** Returns the assumptions about single subjects that the overview's answers rest on. */

@@ -76,10 +76,16 @@ export const received = ({
  * The parties who could once have taken a copy of a material, and when. Those of the same time are listed
  * together.
  */
-export function exposureLines({ exposed }: Pick<SubjectReport, 'exposed'>, id: string): readonly string[] {
+export function exposureLines(
+  { exposed }: Pick<SubjectReport, 'exposed'>,
+  id: string,
+  nameOf = (party: string) => party,
+): readonly string[] {
   const spans = exposed.filter(({ material }) => material === id);
   const together = Map.groupBy(spans, (span) => exposedText([span], true));
-  return [...together].map(([when, those]) => `${those.map(({ party }) => party).join(', ')} ${when}`);
+  return [...together].map(
+    ([when, those]) => `${those.map(({ party }) => nameOf(party)).join(', ')} ${when}`,
+  );
 }
 
 /** Describes each assumption, followed by a line to add to the setting `facts`. */
@@ -113,8 +119,13 @@ export const HOW_TO_DECLARE =
   'lockholm custody declare asks for the most important of them. Each is an item of the setting facts, with declared-by and declared-at; NAME and LAW are yours to fill in.';
 
 /** Describes each earlier set of declarations, with the period in which it applied. */
-export const before = ({ declaredBefore }: Pick<Report, 'declaredBefore'>): readonly string[] =>
-  declaredBefore.map(({ from, to, facts }) => `${from} to ${to}: ${facts.join(', ') || 'nothing'}`);
+export const before = (
+  { declaredBefore }: Pick<Report, 'declaredBefore'>,
+  wordsOf = (fact: string) => fact,
+): readonly string[] =>
+  declaredBefore.map(
+    ({ from, to, facts }) => `${from} to ${to}: ${facts.map(wordsOf).join('; ') || 'nothing'}`,
+  );
 
 /** The overview repeats the notes that begin with these words. */
 export const ASSUMES = 'This assumes that';

@@ -6,8 +6,10 @@ import type { CustodyApi } from '../../services/lockholm/index.ts';
 import { custodyApi, PAGE, refuseUnknown } from '../api.ts';
 import { toReader } from '../compare.ts';
 import { listKeyDependents } from '../key-dependents.ts';
+import { declarationWords } from '../report/declaration-words.ts';
 import { findingsOf } from '../report/findings.ts';
 import type { ReporterParts } from '../report/parts.ts';
+import { partyWords } from '../report/party-names.ts';
 import type { SubjectReport } from '../report/report.ts';
 import { Reporter } from '../report/reporter.ts';
 import { aboutWords, assumedWords, exposureLines, shortName } from '../report/words.ts';
@@ -31,8 +33,12 @@ export function tenantApi(sources: ReporterParts, account: AccountId): CustodyAp
         Readers: readers.map(toReader),
         Warnings: report.warnings,
         Notes: [...subject.notes, ...report.custodians, ...assumedWords(report, true)],
-        Declared: report.declared.map(({ fact, by, at }) => `${fact}, declared by ${by} on ${at}`),
-        Exposures: [...new Set(subject.lineage.flatMap(({ material }) => exposureLines(subject, material)))],
+        Declared: report.declared.map(
+          ({ fact, by, at }) => `${declarationWords(fact)}, declared by ${by} on ${at}`,
+        ),
+        Exposures: [
+          ...new Set(subject.lineage.flatMap(({ material }) => exposureLines(subject, material, partyWords))),
+        ],
       };
     },
 
