@@ -31,6 +31,8 @@ export type FindData = (flags: Flags) => string;
 export function resolveDataFolders(program: Command, find: FindData): void {
   program.hook('preAction', (_, command) => {
     if (!command.options.some((option) => option.attributeName() === 'data')) return;
+    // This command creates the settings file if it is missing, and so finds the data folder itself.
+    if (command.name() === 'declare') return;
     const flags = givenFlags(command);
     const data = find(flags);
     const isDefault = flags.data === undefined && !process.env.LOCKHOLM_DATA && data === resolve('data');

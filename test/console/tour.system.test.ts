@@ -3,12 +3,11 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { chromium } from 'playwright-core';
 import { temporaryFolder } from '../operator/node.ts';
 import { lockholm } from '../support/command-line.ts';
-import { checkPage, goTo } from '../support/console.ts';
+import { checkPage, goTo, launchBrowser } from '../support/console.ts';
 import { programEnvironment } from '../support/environment.ts';
-import { findOnPath, requirePrograms } from '../support/programs.ts';
+import { requirePrograms } from '../support/programs.ts';
 
 await requirePrograms('chromium');
 const main = join(import.meta.dirname, '..', '..', 'tools', 'tour', 'main.ts');
@@ -34,7 +33,7 @@ test('npm run tour -- --keep leaves its server to be explored, until Ctrl-C', as
   const [, url = '', data = ''] = /The console: (\S+)\n.* --data (\S+)\n/.exec(said) ?? assert.fail(said);
   assert.doesNotMatch(said, /http\S*#/, 'a log gets no link');
 
-  const browser = await chromium.launch({ executablePath: findOnPath('chromium') ?? 'chromium' });
+  const browser = await launchBrowser();
   t.after(() => browser.close());
   const page = await browser.newPage({ reducedMotion: 'reduce' });
   page.setDefaultTimeout(60_000);

@@ -120,7 +120,15 @@ test('a government that can read a copy without you leaves the original in doubt
   ];
   kms.clock.time += 1000;
   const original = await hsmKey(kms);
-  const given = { backups, declared, hsm: cluster() };
+  // The backup also has credentials, which could use the original's key if its store were connected.
+  const store = {
+    id: 'cks-1',
+    isConnected: false,
+    canConnect: false,
+    passwordDiscarded: true,
+    passwordSince: 0,
+  };
+  const given = { backups, declared, hsm: cluster({ store }) };
   assert.equal(await level('US government', given), 'for-ever', 'the copy');
   assert.equal(await level('US government', given, original), 'only-through');
   const copy = { holder: key, of: '', first: 0, last: kms.clock.time, sessionKeyCreated: 0 };

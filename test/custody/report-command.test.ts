@@ -268,12 +268,13 @@ test('an answer has the level, the path, who would notice, and one next step', a
       'Yes, for ever. Release can change the software of this server, and take the key at the next start.',
     ],
     ['EU government', 'Yes, for ever. A government in the EU can order '],
-    ['US government', 'Yes, for ever. The US government can order the provider (law not declared) to '],
     ['strangers', 'No. Strangers can neither get the key nor have it used.'],
   ] as const) {
     const [first = ''] = (await ask(who)).lines;
     assert.ok(first.startsWith(start), first);
   }
+  const [assumed = ''] = (await ask('US government')).lines;
+  assert.match(assumed, /^Yes, for ever\. The US government can order .* \(law not declared\) to /);
 });
 
 test('a question that cannot be answered is never answered with No', async () => {

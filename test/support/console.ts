@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { after, type TestContext } from 'node:test';
 import { AwsClient } from 'aws4fetch';
 import axe from 'axe-core';
-import { chromium, type Page } from 'playwright-core';
+import { type Browser, chromium, type Page } from 'playwright-core';
 import { findOnPath } from './programs.ts';
 import { type ServerOptions, startServer, type TestServer } from './server.ts';
 
@@ -20,13 +20,31 @@ export const REGION = 'us-east-1';
 const TIMEOUT_MS = 60_000;
 const WIDTHS = { phone: 375, tablet: 820, desktop: 1400 };
 
+/**
+ * Chromium renders the popups of its address bar as web pages for each new profile, which costs two seconds of CPU per
+ * test. Only the last `--disable-features` counts, so the list repeats those that Playwright disables.
+ */
+const DISABLED_FEATURES = [
+  'WebUIOmniboxPopup,WebUIOmniboxAimPopup,WebUIOmniboxFullPopup',
+  'AvoidUnnecessaryBeforeUnloadCheckSync,AvoidCorsURLLoaderRestartOnRedirect,DestroyProfileOnBrowserClose',
+  'HttpsUpgrades,HttpsFirstBalancedModeAutoEnable,LensOverlay,MediaRouter,PaintHolding',
+  'SuppressFullscreenFromUnfocusedView,ThirdPartyStoragePartitioning',
+  'OptimizationHints,NetworkTimeServiceQuerying,AimEnabled,PreconnectToSearch',
+];
+
+export const launchBrowser = (): Promise<Browser> =>
+  chromium.launch({
+    executablePath: findOnPath('chromium') ?? 'chromium',
+    args: [`--disable-features=${DISABLED_FEATURES.join()}`],
+  });
+
 export type TestConsole = Awaited<ReturnType<typeof startConsole>>;
 
 /** Starts a server and a browser for the whole file, and stops them after its tests. */
 export async function startConsole(options: ServerOptions = {}) {
   const [server, browser] = await Promise.all([
     startServer({ ...options, args: ['--console-listen', '127.0.0.1:0', ...(options.args ?? [])] }),
-    chromium.launch({ executablePath: findOnPath('chromium') ?? 'chromium' }),
+    launchBrowser(),
   ]);
   after(() => Promise.all([browser.close(), server.stop()]));
   const url = await consoleUrlOf(server);
