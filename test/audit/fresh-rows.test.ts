@@ -139,6 +139,21 @@ test('a row that is put back just after its commit is refused', async (t) => {
   await assert.rejects(rows.scan(table, '', { limit: 1 }), /is revived/);
 });
 
+test('only a read that covers a changed row waits for the journal', async (t) => {
+  const { start, remove, journal } = await setUp(t);
+  const { rows } = await start();
+  const catchUp = t.mock.method(journal, 'catchUp');
+  await rows.commit(table.insert('a/1', {}));
+  await remove(table.name, 'a/1');
+  catchUp.mock.resetCalls();
+  assert.deepEqual(
+    [await rows.get(table, 'b/1'), await rows.scan(table, 'b/', { limit: 9 })],
+    [undefined, []],
+  );
+  assert.equal(catchUp.mock.callCount(), 0);
+  await assert.rejects(rows.scan(table, 'a/', { limit: 9 }), /a\/1 is missing/);
+});
+
 test('numbered changes of commit 3af76ff0 count in the order of their numbers, and once', async (t) => {
   const { start, append } = await setUp(t);
   for (const [sequence, state] of [

@@ -34,7 +34,8 @@ export class RefusedRowError extends RowError {}
 
 /** A read of the store, and the keys that it would have returned if they had rows. */
 interface Read {
-  readonly tables: readonly TableName[];
+  /** Whether the states may lack a change of these rows. */
+  isBehind(): boolean;
   rows(): Promise<readonly Row[]>;
   covered(rows: readonly Row[]): Iterable<string>;
 }
@@ -173,7 +174,7 @@ export class FreshRows {
     const log = this.#opened?.log;
     try {
       const entries = await this.#parts.store.changes(position, limit);
-      for (const { table } of entries.filter(this.#isDeciding)) log?.markBehind(table);
+      for (const { table, id } of entries.filter(this.#isDeciding)) log?.markBehind(table, id);
       return entries;
     } catch (error) {
       for (const table of this.#tables.keys()) log?.markBehind(table);
@@ -185,7 +186,7 @@ export class FreshRows {
     const { store } = this.#parts;
     const [only, other] = refs;
     return {
-      tables: refs.map(({ table }) => table),
+      isBehind: () => refs.some((ref) => this.log.isBehind(ref)),
       rows: async () =>
         only === undefined || other !== undefined
           ? store.getTogether(refs.map(({ table, id }) => ({ table, id })))
@@ -198,7 +199,7 @@ export class FreshRows {
     const start = keyOf({ table, id: prefix });
     const after = options.after === undefined ? '' : `${keyOf({ table, id: options.after })}\0`;
     return {
-      tables: [table],
+      isBehind: () => this.log.isRangeBehind(table, prefix),
       rows: () => this.#parts.store.scan(table, prefix, options),
       covered: (rows) => {
         const last = rows[options.limit - 1];
@@ -237,7 +238,7 @@ export class FreshRows {
   /** A row is right if it has a state that was current at some moment of the read. */
   async #check(read: Read): Promise<{ rows: readonly Row[]; differing: readonly RefusedRow[] }> {
     const { log, authenticator } = assertDefined(this.#opened, 'states of rows');
-    if (read.tables.some((table) => log.isBehind(table))) await log.catchUp();
+    if (read.isBehind()) await log.catchUp();
     const earlier: EarlierStates = new Map();
     log.reads.add(earlier);
     using _ = { [Symbol.dispose]: () => log.reads.delete(earlier) };

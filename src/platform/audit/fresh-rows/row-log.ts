@@ -1,6 +1,6 @@
 /**
  * Commits each change of a deciding row with an entry in the journal, and knows the states that those entries give.
- * The states follow the journal. Before a row is compared, they catch up if its table may have changed.
+ * The states follow the journal. Before a row is compared, they catch up if it may have changed.
  */
 
 import type { Clock } from '../../../core/clock.ts';
@@ -8,7 +8,7 @@ import type { JsonObject } from '../../../core/json.ts';
 import type { Log } from '../../../core/log.ts';
 import { coalesceRuns } from '../../database/coalesce-runs.ts';
 import { ignoreConflict } from '../../database/conflict.ts';
-import type { CommitResult, Store, StoreChange, TableName } from '../../database/contract.ts';
+import type { CommitResult, RowRef, Store, StoreChange, TableName } from '../../database/contract.ts';
 import type { RowAuthenticator, TableChanges } from '../../database/rows-contract.ts';
 import type { EncodedEvent, EventFacts, ServerJournal } from '../contract.ts';
 import { isLostEntry } from '../entry.ts';
@@ -66,8 +66,11 @@ export class RowLog {
   #index = 0;
   #sequence = 0;
   #unsaved = 0;
-  /** The tables that commits or the change feed have named since the journal was read. Each mention has an object of its own. */
-  readonly #behind = new Map<TableName, object>();
+  /**
+   * The keys of the rows that commits or the change feed have named since the journal was read. The empty id stands for a
+   * whole table. Each mention has an object of its own.
+   */
+  readonly #behind = new Map<string, object>();
 
   constructor(parts: RowLogParts, authenticator: RowAuthenticator) {
     this.#parts = parts;
@@ -88,13 +91,19 @@ export class RowLog {
     if (index > journal.size) await this.#save().catch(ignoreConflict);
   }
 
-  /** Notes that another node may have changed a table. */
-  markBehind(table: TableName): void {
-    this.#behind.set(table, {});
+  /** Notes that a row may have changed, or without an id, any row of the table. */
+  markBehind(table: TableName, id = ''): void {
+    this.#behind.set(keyOf({ table, id }), {});
   }
 
-  isBehind(table: TableName): boolean {
-    return this.#behind.has(table);
+  isBehind({ table, id }: RowRef): boolean {
+    return this.#behind.has(keyOf({ table, id })) || this.#behind.has(keyOf({ table, id: '' }));
+  }
+
+  /** Returns whether any row whose id begins with `prefix` may have changed. */
+  isRangeBehind(table: TableName, prefix: string): boolean {
+    const start = keyOf({ table, id: prefix });
+    return this.isBehind({ table, id: '' }) || this.#behind.keys().some((key) => key.startsWith(start));
   }
 
   /** Resolves when `states` reflects each commit that the store has shown so far. */
@@ -110,7 +119,7 @@ export class RowLog {
       return await this.#parts.store.commit({ ...change, copies });
     } finally {
       // Otherwise a row that is put back at once would still match the states.
-      for (const [table] of rows) this.markBehind(table);
+      for (const [table, id] of rows) this.markBehind(table, id);
     }
   }
 
@@ -154,8 +163,7 @@ export class RowLog {
     const behind = [...this.#behind];
     await journal.catchUp();
     await (this.#index < journal.first ? this.load() : this.#readJournal());
-    for (const [table, mention] of behind)
-      if (this.#behind.get(table) === mention) this.#behind.delete(table);
+    for (const [key, mention] of behind) if (this.#behind.get(key) === mention) this.#behind.delete(key);
   });
 
   async #readJournal(): Promise<void> {

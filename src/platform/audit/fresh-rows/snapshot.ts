@@ -3,7 +3,7 @@ import type { Store } from '../../database/contract.ts';
 import type { RowAuthenticator } from '../../database/rows-contract.ts';
 import { DamagedPageError } from '../follower/pages.ts';
 import { emptied, type Position, type Snapshot, Snapshots } from '../follower/snapshots.ts';
-import { ABSENT, StateMap } from './state-map.ts';
+import { ABSENT, type KeyAndState, StateMap } from './state-map.ts';
 
 /** A start reads all pages, so they are large. */
 export const rowSnapshots = (store: Store, authenticator: RowAuthenticator): Snapshots =>
@@ -25,11 +25,9 @@ export class SavedStates {
     for (let base = await this.#snapshots.load(), failed: Snapshot | undefined; ; ) {
       try {
         this.#base = base === failed ? emptied(base) : base;
-        const pages = await Array.fromAsync(
-          this.#snapshots.leaves(this.#base),
-          (leaf) => leaf.flat() as string[],
-        );
-        return { ...(base === failed ? { index: 0 } : base), states: new StateMap(pages) };
+        const states = new StateMap();
+        for await (const leaf of this.#snapshots.leaves(this.#base)) states.append(leaf as KeyAndState[]);
+        return { ...(base === failed ? { index: 0 } : base), states };
       } catch (error) {
         if (!(error instanceof DamagedPageError)) throw error;
         // The leader may have replaced the snapshot meanwhile.

@@ -21,20 +21,58 @@ export function refOf(key: string): RowRef {
   return { table: text.slice(0, space), id: text.slice(space + 1) };
 }
 
-/** Twice the number of rows in a full page. */
-const MAX_ITEMS = 2000;
+export type KeyAndState = readonly [key: string, state: string];
+
+/** A page is split when it has more rows. Each read unpacks one, so they are small. */
+const MAX_ROWS = 32;
 
 /** Beyond this many changed keys, remembering them costs more than storing all states. */
 const MAX_CHANGED = 50_000;
 
+/**
+ * Neighbouring ids mostly differ only at their end, so a page gives each key as the length that it shares with the one
+ * before, and the rest. That takes a third of the memory of separate strings.
+ */
+interface Page {
+  readonly first: string;
+  readonly packed: string;
+}
+
+function pack(rows: readonly KeyAndState[]): Page {
+  const short = rows.map(([key, state], at) => {
+    const before = rows[at - 1]?.[0] ?? '';
+    let shared = 0;
+    while (shared < before.length && before.charCodeAt(shared) === key.charCodeAt(shared)) shared += 1;
+    return [shared, key.slice(shared), state];
+  });
+  return { first: assertDefined(rows[0], 'row')[0], packed: JSON.stringify(short) };
+}
+
+function unpack({ packed }: Page): KeyAndState[] {
+  let key = '';
+  return (JSON.parse(packed) as [number, string, string][]).map(([shared, rest, state]) => {
+    key = key.slice(0, shared) + rest;
+    return [key, state];
+  });
+}
+
+function paginate(rows: readonly KeyAndState[]): Page[] {
+  const count = Math.ceil(rows.length / MAX_ROWS);
+  const edge = (number: number) => Math.floor((number * rows.length) / count);
+  return Array.from({ length: count }, (_, number) => pack(rows.slice(edge(number), edge(number + 1))));
+}
+
 /** A sorted map. It has pages, so that an insert is cheap. */
 export class StateMap {
-  /** Each page has keys in order, each followed by its state. None is empty. */
-  readonly #pages: string[][];
+  /** None is empty. */
+  readonly #pages: Page[] = [];
+  /** The page that was unpacked last, because a scan asks for neighbours. */
+  #open: { readonly page: Page; readonly rows: readonly KeyAndState[] } | undefined;
   #changed: Set<string> | undefined = new Set();
 
-  constructor(pages: readonly string[][] = []) {
-    this.#pages = pages.filter((page) => page.length > 0);
+  /** Adds stored rows. They MUST be sorted, and come after all others. */
+  append(rows: readonly KeyAndState[]): void {
+    for (const page of paginate(rows)) this.#pages.push(page);
   }
 
   /** Returns the keys that were set since the last call, or undefined if they were too many. */
@@ -45,45 +83,44 @@ export class StateMap {
   }
 
   get(key: string): string {
-    const { items, at } = this.#find(key);
-    return items[at] === key ? itemAt(items, at + 1) : ABSENT;
+    const { rows, at } = this.#find(key);
+    return rows[at]?.[0] === key ? rows[at][1] : ABSENT;
   }
 
   set(key: string, state: string): void {
-    const { number, items, at } = this.#find(key);
-    const found = items[at] === key ? 2 : 0;
-    if (state === ABSENT) items.splice(at, found);
-    else items.splice(at, found, key, state);
-    const parts = items.length > MAX_ITEMS ? [items, items.splice(MAX_ITEMS / 2)] : [items];
-    this.#pages.splice(number, 1, ...parts.filter((part) => part.length > 0));
+    const { number, rows, at } = this.#find(key);
+    const added: KeyAndState[] = state === ABSENT ? [] : [[key, state]];
+    this.#pages.splice(number, 1, ...paginate(rows.toSpliced(at, rows[at]?.[0] === key ? 1 : 0, ...added)));
     if ((this.#changed?.add(key).size ?? 0) > MAX_CHANGED) this.#changed = undefined;
   }
 
   /** Yields the keys from `first` on. The map MUST NOT change meanwhile. */
   *keysFrom(first: string): Generator<string> {
     for (let { number, at } = this.#find(first); number < this.#pages.length; number++, at = 0)
-      for (const items = this.#items(number); at < items.length; at += 2) yield itemAt(items, at);
+      for (const [key] of this.#rows(number).slice(at)) yield key;
   }
 
-  #items(number: number): string[] {
-    return this.#pages[number] ?? [];
+  #rows(number: number): readonly KeyAndState[] {
+    const page = this.#pages[number];
+    if (page === undefined) return [];
+    if (this.#open?.page !== page) this.#open = { page, rows: unpack(page) };
+    return this.#open.rows;
   }
 
   #find(key: string) {
-    const number = Math.max(0, countWhile(this.#pages.length, (i) => itemAt(this.#items(i), 0) <= key) - 1);
-    const items = this.#items(number);
-    return { number, items, at: 2 * countWhile(items.length / 2, (i) => itemAt(items, 2 * i) < key) };
+    const pages = this.#pages;
+    const number = Math.max(0, countWhile(pages, ({ first }) => first <= key) - 1);
+    const rows = this.#rows(number);
+    return { number, rows, at: countWhile(rows, ([other]) => other < key) };
   }
 }
 
-const itemAt = (items: readonly string[], at: number): string => assertDefined(items[at], 'item');
-
-/** Binary search: returns how many leading indexes pass the test. */
-function countWhile(length: number, passes: (index: number) => boolean): number {
-  let [low, high] = [0, length];
+/** Binary search: returns how many leading items pass the test. */
+function countWhile<Item>(items: readonly Item[], passes: (item: Item) => boolean): number {
+  let [low, high] = [0, items.length];
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if (passes(middle)) low = middle + 1;
+    if (passes(assertDefined(items[middle], 'item'))) low = middle + 1;
     else high = middle;
   }
   return low;
