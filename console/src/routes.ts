@@ -53,6 +53,11 @@ export const areas: readonly Area[] = [
     ],
   },
   {
+    path: '/usage',
+    component: lazy(() => import('./usage/usage.tsx')),
+    links: [{ section: 'Storage', text: 'Usage', path: '/usage' }],
+  },
+  {
     path: '/access/*',
     component: lazy(() => import('./access/routes.tsx')),
     links: [

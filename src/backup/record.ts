@@ -66,6 +66,7 @@ export const backupTable = defineTable<BackupRecord>({
   onReset: 'keep',
   token: 'none',
   files: 'none',
+  charges: 'none',
 });
 
 /** Returns a unique id that sorts by time, such as `20261124T154512Z-1a2b3c4d`. */

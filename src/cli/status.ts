@@ -113,7 +113,7 @@ function databaseText({ Database }: Status): readonly string[] {
   if (Database === undefined) return [];
   const { Url, Space } = Database;
   if (Space === undefined) return [Url];
-  return [Url, `${readableSize(Space.FreeBytes)} free of ${readableSize(Space.Bytes)} (store-size)`];
+  return [Url, `${readableSize(Space.FreeBytes)} free of ${readableSize(Space.Bytes)}`];
 }
 
 const problemsText = ({ Problems }: Pick<Status, 'Problems'>): readonly string[] =>

@@ -249,11 +249,20 @@ export interface Service {
   readonly eventSource: string;
   /** The default is AWS's common codes. */
   readonly faults?: FaultNames;
+  /** By operation. See `ServiceDefinition.atLimit`. */
+  readonly atLimit?: Readonly<Record<string, AtLimit | 'internal'>>;
   readonly operations: ReadonlyMap<string, Operation>;
 }
 
-/** A service's error codes for server faults. */
+/**
+ * How a call is treated that adds to an account at its limit, or to a full disk. An `overdraft` is paid from a small daily
+ * allowance of the account: docs/decisions/ledger.md.
+ */
+export type AtLimit = 'refused' | 'overdraft' | 'allowed';
+
+/** A service's codes for the errors that the platform raises. */
 export interface FaultNames {
+  readonly quota: string;
   readonly internal: string;
   readonly unavailable: string;
 }

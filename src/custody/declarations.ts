@@ -43,6 +43,7 @@ export const declarationTable = defineTable<DeclaredSince>({
   onReset: 'keep',
   token: 'none',
   files: 'none',
+  charges: 'none',
 });
 
 /**

@@ -29,6 +29,7 @@ export const nodeHostTable = defineTable<HostRow>({
   onReset: 'keep',
   token: 'none',
   files: 'none',
+  charges: 'none',
 });
 
 /** A node MUST call this before it serves, and after each change of its seal. */

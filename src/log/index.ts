@@ -3,6 +3,7 @@
 import { earlierTables } from '../convert/earlier-snapshots.ts';
 import { derivedTable } from '../platform/audit/follower/snapshots.ts';
 import { bundleTable, tileTable, treeTable } from '../platform/audit/tree-rows.ts';
+import type { Store } from '../platform/database/contract.ts';
 import type { Tables } from '../platform/database/table.ts';
 import type { Subsystem } from '../platform/service/subsystem.ts';
 import { refusedRowOperations } from './operations/refused-rows.ts';
@@ -21,9 +22,9 @@ declare module '../platform/service/operator/api.ts' {
   interface OperatorApi extends ApiOf<typeof operatorOperations> {}
 }
 
-export const logSubsystem: Subsystem<WatchedLog & { readonly tables: Tables }> = {
+export const logSubsystem: Subsystem<WatchedLog & { readonly tables: Tables; readonly store: Store }> = {
   tables: [...earlierTables, derivedTable, treeTable, tileTable, bundleTable],
   problems: logProblems,
-  jobs: ({ rows, tables }) => ({ [INDEX_JOB]: indexJob(rows, tables) }),
+  jobs: ({ rows, tables, store }) => ({ [INDEX_JOB]: indexJob(rows, tables, store) }),
   operatorOperations,
 };

@@ -1,7 +1,9 @@
-/** Makes the indexes agree with their tables again, after rows were accepted: docs/operate/refused-rows.md. */
+/** Makes the indexes and the ledger agree with their tables again, after rows were accepted: docs/operate/refused-rows.md. */
 
 import { isDeepStrictEqual } from 'node:util';
 import { ignoreConflict } from '../platform/database/conflict.ts';
+import type { Store } from '../platform/database/contract.ts';
+import { recount } from '../platform/database/recount.ts';
 import type { Rows, RowsChange } from '../platform/database/rows-contract.ts';
 import { scanAll } from '../platform/database/scan-all.ts';
 import type { Tables } from '../platform/database/table.ts';
@@ -14,7 +16,7 @@ export const indexesOf = ({ allTables }: Tables): readonly Index<object>[] =>
   allTables.filter((table): table is Index<object> => 'sources' in table);
 
 /** The job fails, and is retried, while a row that it reads is refused. */
-export const indexJob = (rows: Rows, tables: Tables): JobHandler => ({
+export const indexJob = (rows: Rows, tables: Tables, store: Store): JobHandler => ({
   destructive: false,
   isSerial: true,
   async run(_, { signal }) {
@@ -25,6 +27,7 @@ export const indexJob = (rows: Rows, tables: Tables): JobHandler => ({
         for (const change of repairs.values()) await rows.commit(change).catch(ignoreConflict);
         repairs = new Map([...(await findRepairs(rows, index))].filter(([id]) => repairs.has(id)));
       }
+    await recount({ store, rows, tables });
   },
 });
 

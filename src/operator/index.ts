@@ -8,6 +8,7 @@ import { consoleKeyTable } from '../platform/auth/console-sessions.ts';
 import { nameTable } from '../platform/auth/directory/directory.ts';
 import { iamTable } from '../platform/auth/directory/entity.ts';
 import { leaderTable, nodeTable } from '../platform/database/nodes.ts';
+import { countTable } from '../platform/database/recount.ts';
 import { settingTable } from '../platform/database/table.ts';
 import { jobTable } from '../platform/jobs/job-record.ts';
 import { actionTable } from '../platform/service/custodians/actions.ts';
@@ -70,7 +71,7 @@ declare module '../platform/service/operator/api.ts' {
 export const operatorSubsystem: Omit<Subsystem<StartedOperator>, 'jobs'> = {
   // The operator also answers for the tables of the platform.
   tables: [
-    ...[settingTable, sharedSettingsTable, jobTable, nodeTable, leaderTable],
+    ...[settingTable, sharedSettingsTable, jobTable, nodeTable, leaderTable, countTable],
     ...[accountTable, accessKeyTable, iamTable, nameTable, consoleKeyTable],
     ...[rulesTable, actionTable, recipientTable],
     ...[declarationTable, nodeHostTable],

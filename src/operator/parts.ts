@@ -6,6 +6,8 @@ import type { Declared } from '../custody/declarations.ts';
 import type { Engine } from '../engine/protocol/messages.ts';
 import type { ServerTree } from '../log/tree/tree.ts';
 import type { Journal } from '../platform/audit/contract.ts';
+import type { Store } from '../platform/database/contract.ts';
+import type { Tables } from '../platform/database/table.ts';
 import type { FreeSpace } from '../platform/files/disk-space.ts';
 import type { ClockGuard } from '../platform/jobs/clock-guard.ts';
 import type { Election } from '../platform/jobs/election.ts';
@@ -18,6 +20,8 @@ import type { Problem } from './monitoring/monitor.ts';
 import type { TrustEntry } from './tls/trust-list.ts';
 
 export interface OperatorParts extends GateParts {
+  readonly store: Pick<Store, 'usage' | 'cut' | 'count'>;
+  readonly tables: Tables;
   readonly engine: Engine;
   readonly clock: Clock;
   readonly journal: Pick<Journal, 'size' | 'lastTime' | 'catchUp'>;

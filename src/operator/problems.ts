@@ -34,6 +34,7 @@ export interface WatchedServer extends Pick<StartContext, 'live' | 'clock'> {
   readonly backups: { differsFromLeader(): Promise<boolean> };
   /** This member and the following ones are present on a node. */
   readonly postgres: PostgresStore | undefined;
+  readonly databaseSpace: { readonly free: FreeSpace } | undefined;
   readonly catchUp: Pick<CatchUp, 'problem'> | undefined;
   readonly joined: { readonly election: Election } | undefined;
   readonly sharedSettings: Pick<SharedSettings, 'differing'> | undefined;
@@ -159,7 +160,7 @@ export const serverProblems = {
       minutes: 10,
       summary: 'A disk has less than 10% and less than 50 GiB free.',
       advice:
-        'Enlarge the disk before calls fail. `lockholm storage usage` shows the space that S3 uses. ' +
+        'Enlarge the disk before calls fail. `lockholm storage usage` shows what each account holds. ' +
         'The journal grows without limit unless `journal-retention-days` is set. On nodes, raise `store-size` with the disk, and run `lockholm reload`.',
       detect: ({ measureDisks }) =>
         idsWhere(measureDisks(), ({ bytes, total }) => bytes < Math.min(total / 10, LOW_BYTES)),
@@ -169,8 +170,10 @@ export const serverProblems = {
       minutes: 5,
       summary: 'The room in PostgreSQL is not known, so one account can fill it without a warning.',
       advice:
-        "Set `store-size` on every node to the size of the database's disk, less the room for its write-ahead log.",
-      detect: ({ live, postgres }) => (live.current.storeSize === 0 ? postgres?.database.name : undefined),
+        "Set `store-size` on every node to the size of the database's disk, less the room for its write-ahead log. " +
+        'Nodes measure the disk themselves only if their role has `pg_execute_server_program`.',
+      detect: ({ databaseSpace, postgres }) =>
+        databaseSpace?.free.total === Infinity ? postgres?.database.name : undefined,
     },
     CertificateRejected: {
       level: 'warning',

@@ -14,6 +14,7 @@ export const sharedSettingsTable = defineTable<JsonObject>({
   onReset: 'keep',
   token: 'none',
   files: 'none',
+  charges: 'none',
 });
 
 export const SHARED_SETTINGS_ROW = 'values';

@@ -6,17 +6,17 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 
-const mounted = 'mount -t tmpfs -o size=24m,mode=700 none "$1" && exec "$0" "$2" "$1"';
+const mounted = 'mount -t tmpfs -o size="$3"m,mode=700 none "$1" && exec "$0" "$2" "$1"';
 
 /** The JSON that it prints. Undefined, and the test skipped, where none can be mounted. */
-export function runOnSmallDisk(t: TestContext, child: string) {
+export function runOnSmallDisk(t: TestContext, child: string, { mebibytes = 24, timeout = 120_000 } = {}) {
   const disk = mkdtempSync(join(tmpdir(), 'lockholm-chaos-'));
   t.after(() => rmdirSync(disk));
   const program = join(import.meta.dirname, 'children', child);
-  const args = ['-rm', 'sh', '-c', mounted, process.execPath, disk, program];
+  const args = ['-rm', 'sh', '-c', mounted, process.execPath, disk, program, String(mebibytes)];
   const { status, stdout, stderr, error } = spawnSync('unshare', args, {
     encoding: 'utf8',
-    timeout: 120_000,
+    timeout,
   });
   if (error || (stdout === '' && /unshare|mount/i.test(stderr))) {
     t.skip('no user namespace to mount a small file system in');

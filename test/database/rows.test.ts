@@ -36,6 +36,7 @@ class HeldReads {
       },
       scan: (table, prefix, options) => store.scan(table, prefix, options),
       count: (table, prefix) => store.count(table, prefix),
+      usage: (account) => store.usage(account),
       commit: (change) => store.commit(change),
       changes: (position, limit) => store.changes(position, limit),
       position: () => store.position(),
@@ -74,11 +75,13 @@ describe('authenticated rows', () => {
   /** Names the stored row as if it was read at `version`. */
   const read = async (id: string, version: number) => ({
     table: values.name,
+    charges: values.charges,
     id,
-    read: { version, mac: macText(await stored(id)) },
+    read: { id, version, mac: macText(await stored(id)), value: {} },
   });
   const put = (id: string, name: string, table: TableName = 'key') => ({
     table,
+    charges: values.charges,
     id,
     read: undefined,
     value: { name },

@@ -1,6 +1,8 @@
+import { ledgerSuite } from './ledger-suite.ts';
 import { conditionsSuite } from './conditions-suite.ts';
 import { storeSuite } from './suite.ts';
 import { temporaryStore } from './temporary.ts';
 
 storeSuite('store on SQLite', () => temporaryStore());
+ledgerSuite('store on SQLite', () => temporaryStore());
 conditionsSuite('store on SQLite', () => temporaryStore());

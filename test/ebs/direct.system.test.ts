@@ -137,7 +137,8 @@ test(
   'snapshots, volumes and objects share the storage limit, even in concurrent calls',
   needsOneServer('expects the exact storage limit, which nodes count approximately'),
   async () => {
-    await site.operator('SetStorageLimit', { AccountId: OTHER, Limit: 2 * 2 ** 30 });
+    // The last MiB is for the account's rows.
+    await site.operator('SetStorageLimit', { AccountId: OTHER, Limit: 2 * 2 ** 30 + 2 ** 20 });
     const create = () => site.ec2('CreateVolume', { AvailabilityZone: 'us-east-1a', Size: 1 }, site.other);
     const VolumeId = /vol-\w+/.exec(await create())?.[0];
     const replies = await Promise.all([1, 2, 3].map(() => other.send('StartSnapshot', { VolumeSize: 1 })));
@@ -146,7 +147,7 @@ test(
     await assert.rejects(site.ec2('ModifyVolume', { VolumeId, Size: 2 }, site.other), /storage limit/);
     await assert.rejects(site.ec2('CreateSnapshot', { VolumeId }, site.other), /storage limit/);
     await site.s3('PUT', '/limited', site.other);
-    assert.equal((await site.s3('PUT', '/limited/a', { ...site.other, body: 'a' })).code, 'QuotaExceeded');
+    assert.equal((await site.s3('PUT', '/limited/a', { ...site.other, body: Buffer.alloc(2 ** 20) })).code, 'QuotaExceeded');
     await site.ec2('DeleteVolume', { VolumeId }, site.other);
     await create();
   },

@@ -13,7 +13,6 @@ import { newUploadId, partRowId, uploadRowId } from '../../src/services/s3/model
 import { bucketTable, objectTable, type StoredBucket } from '../../src/services/s3/model/rows.ts';
 import type { S3 } from '../../src/services/s3/model/s3.ts';
 import { StorageReclaimer } from '../../src/services/s3/model/storage/storage-reclaimer.ts';
-import { StorageLimits } from '../../src/services/s3/model/storage/usage.ts';
 import { commitVersions, VersionChange } from '../../src/services/s3/model/versions/version-change.ts';
 import { versionTable } from '../../src/services/s3/model/versions/version-rows.ts';
 import { startKms, type TestKms } from '../support/kms.ts';
@@ -37,7 +36,6 @@ before(async () => {
     rows,
     content,
     reclaimer,
-    limits: new StorageLimits(rows),
     trustedTime: async () => clock.now(),
   } as unknown as S3;
 });

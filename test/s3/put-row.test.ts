@@ -2,11 +2,9 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { test } from 'node:test';
-import type { Rows } from '../../src/platform/database/rows-contract.ts';
 import { Packs } from '../../src/services/s3/content/packs.ts';
 import type { S3, S3Call } from '../../src/services/s3/model/s3.ts';
 import { StorageReclaimer } from '../../src/services/s3/model/storage/storage-reclaimer.ts';
-import { StorageLimits } from '../../src/services/s3/model/storage/usage.ts';
 import { putRow } from '../../src/services/s3/model/versions/put-row.ts';
 import { temporaryFolder } from './object-file.ts';
 
@@ -26,8 +24,7 @@ test('space written for small objects while the engine was unavailable is reclai
     failed: assert.ifError,
   } as unknown as ConstructorParameters<typeof StorageReclaimer>[0]);
   const keys = { bucketKey: async () => ({ sealHead: () => Buffer.of() }) };
-  const limits = new StorageLimits(rows as unknown as Rows);
-  const s3 = { limits, content: { packs }, reclaimer, rows, keys } as unknown as S3;
+  const s3 = { content: { packs }, reclaimer, rows, keys } as unknown as S3;
   const call = { account: 'own', commit: () => assert.fail('it has no key') } as unknown as S3Call;
   const put = async (): Promise<string> => {
     const packed = packs.add(randomBytes(MIB));

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import type { StorageUsage } from '../../src/services/s3/operator/get-storage-usage.ts';
+import type { StorageUsage } from '../../src/operator/accounts/get-storage-usage.ts';
 import type { StorageCheckDescription } from '../../src/services/s3/operator/storage-check.ts';
 import { waitFor } from '../support/cloudhsm.ts';
 import { lockholm } from '../support/command-line.ts';
@@ -43,7 +43,8 @@ test(
     await s3('PUT', '/limited');
     await s3('PUT', '/limited-too');
     assert.equal((await put('/limited/a', 600)).status, 200);
-    assert.match((await run('limit', ACCOUNT, '1MiB')).stdout, /may store 1\.0 MiB/);
+    // The account's rows take less than 26 KiB.
+    assert.match((await run('limit', ACCOUNT, '1046KiB')).stdout, /may store 1\.0 MiB/);
 
     const refused = await put('/limited-too/b', 600);
     assert.deepEqual([refused.status, refused.code], [403, 'QuotaExceeded']);
@@ -58,7 +59,7 @@ test(
 
     const shown = await run('usage', ACCOUNT);
     assert.match(shown.stdout, /000000000000 +limited +1 +600\.0 KiB +0 bytes +100\.0 KiB/);
-    assert.match(shown.stdout, /has stored 1000\.0 KiB of the 1\.0 MiB allowed/);
+    assert.match(shown.stdout, /000000000000 +[\d.]+ KiB +1000\.0 KiB +0 bytes +[\d.]+ KiB +1\.0 MiB +0/);
     // Deleted objects no longer count.
     assert.equal((await s3('DELETE', `/limited/parts?uploadId=${upload}`)).status, 204);
     assert.equal((await s3('DELETE', '/limited/a')).status, 204);
@@ -81,10 +82,8 @@ test(
     assert.equal(overtaken.code, 'QuotaExceeded');
     // The refused bytes are released, and a second layer of encryption does not count.
     const twoLayers = { 'x-amz-server-side-encryption': 'aws:kms:dsse' };
-    // A measurement that overlapped the parallel uploads may be too high until the next one.
-    const rest = { body: Buffer.alloc(304 * KIB), headers: twoLayers };
-    await waitFor('the exact usage', async () => (await s3('PUT', '/limited/rest', rest)).status === 200);
-    assert.equal((await s3('PUT', '/limited/more', { body: 'x' })).code, 'QuotaExceeded');
+    await expectPut(s3, '/limited/rest', Buffer.alloc(300 * KIB), twoLayers);
+    assert.equal((await put('/limited/more', 26)).code, 'QuotaExceeded');
     await s3('DELETE', '/limited/rest');
 
     assert.equal((await run('limit', ACCOUNT, 'none')).code, 0);

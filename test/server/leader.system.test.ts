@@ -131,12 +131,13 @@ test('nodes that start together share one claim to the bucket, and count what th
   const put = (node: TestServer, key: string, bytes: number) =>
     api(node).request('s3', `/papers/${key}`, { method: 'PUT', body: 'x'.repeat(bytes) });
   await api(a).request('s3', '/papers', { method: 'PUT' });
-  await callOperator(a.data, 'SetStorageLimit', { AccountId, Limit: 10_000 });
+  const [usage] = (await callOperator(a.data, 'GetStorageUsage', { AccountId })).Accounts;
+  await callOperator(a.data, 'SetStorageLimit', { AccountId, Limit: (usage?.Bytes ?? 0) + 100_000 });
   await put(b, 'small', 1);
-  await put(a, 'large', 9000);
-  assert.equal((await api(b).request('s3', '/papers/large')).length, 9000);
+  await put(a, 'large', 90_000);
+  assert.equal((await api(b).request('s3', '/papers/large')).length, 90_000);
   await until(() =>
-    put(b, 'small', 2000).then(
+    put(b, 'small', 20_000).then(
       () => false,
       (error) => /QuotaExceeded/.test(error.message),
     ),

@@ -13,7 +13,7 @@ import { until } from '../backup/site.ts';
 import { lockholm } from '../support/command-line.ts';
 import { establishCustodians, runApproved } from '../support/custodians.ts';
 import { createRootKey } from '../support/nodes.ts';
-import { startPostgres } from '../support/postgres.ts';
+import { sql, startPostgres } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startProcess, type TestServer } from '../support/server.ts';
 
@@ -42,7 +42,11 @@ const single = await start('single');
 const credentials = await createRootKey(single.data);
 await succeed('backup', 'create', path('snapshot'), '--data', single.data);
 await single.stop();
-const url = await postgres.createDatabase();
+// A superuser could measure the disk, and would need no store-size.
+const admin = await postgres.createDatabase();
+await sql(admin, "CREATE ROLE plain LOGIN PASSWORD 'plain-password'");
+await sql(admin, 'CREATE DATABASE plain OWNER plain');
+const url = Object.assign(new URL('/plain', admin), { username: 'plain', password: 'plain-password' }).href;
 await succeed('backup', 'restore', path('snapshot'), '--data', path('a'), '--store', url);
 await initRepository(path('repository'), 'repo');
 const common = ['--store', url, '--backup', path('repository')];
@@ -90,6 +94,11 @@ test('with store-size, a flood of allowed calls is throttled before the database
     ),
   );
   await reloadB('store-size: 1024GiB');
+});
+
+test('the ledger equals a recount after the restore and the commits of both nodes', async () => {
+  await Promise.all([a, b, a, b].map((node) => kms(node).createKey({})));
+  assert.deepEqual(await callOperator(a.data, 'RecountStorage', {}), { Corrected: 0 });
 });
 
 test('a setting waits for the custodians on every node, and their approval holds on all', async () => {

@@ -349,6 +349,15 @@ test('a rebuild would give each index the entries that the calls gave it', async
   assert.deepEqual(empty.sort(), ['external-key', 'hsm-address']);
 });
 
+test('the ledger equals a recount, and every resource is charged to its account', async () => {
+  assert.deepEqual(await callOperator(server.data, 'RecountStorage', {}), { Corrected: 0 });
+  for (const { type, table, nameOf } of services.flatMap(({ resources }) => resources))
+    for (const row of await storedRows(table.name)) {
+      const charged = table.charges === 'none' ? undefined : table.charges.of(row)?.account;
+      assert.equal(charged, nameOf({ ...row, version: 1, mac: '' }).account, type);
+    }
+});
+
 test(
   'a reset empties the tables that say so, and keeps the other resources',
   needsOneServer('uses --dev'),
@@ -358,5 +367,6 @@ test(
       if (onReset === 'clear') assert.deepEqual(await storedRows(name), [], name);
     for (const { type, table } of taggable)
       assert.equal((await taggedArns(call, type)).length > 0, table.onReset === 'keep', type);
+    assert.deepEqual(await callOperator(server.data, 'RecountStorage', {}), { Corrected: 0 });
   },
 );

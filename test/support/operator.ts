@@ -27,6 +27,7 @@ import { ownerAuthorizer } from '../../src/platform/auth/authorizer.ts';
 import { engineAuthenticator } from '../../src/platform/database/engine-authenticator.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import type { Rows } from '../../src/platform/database/rows-contract.ts';
+import { tables } from '../../src/operator/subsystems.ts';
 import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
 import { ClockGuard } from '../../src/platform/jobs/clock-guard.ts';
 import { type JobHandler, JobRunner } from '../../src/platform/jobs/job-runner.ts';
@@ -84,6 +85,8 @@ export async function startOperator(options: TestOperatorOptions = {}): Promise<
     owner: 'test',
   });
   const parts: OperatorParts = {
+    store,
+    tables,
     rows,
     engine,
     clock,

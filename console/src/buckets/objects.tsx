@@ -74,11 +74,6 @@ function ObjectKey({ bucket, name }: { readonly bucket: string; readonly name: s
   return <LoadedCell query={query}>{(encryption) => <EncryptionKey of={encryption} />}</LoadedCell>;
 }
 
-function sizeInWords(bytes: number): string {
-  const power = Math.min(4, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
-  return `${Number((bytes / 1024 ** power).toFixed(1))} ${['B', 'KiB', 'MiB', 'GiB', 'TiB'][power]}`;
-}
-
 const folderOf = (prefix: string): string => prefix.slice(0, prefix.lastIndexOf('/') + 1);
 const copyCommand = (from: string, to: string): string => awsCommand('s3', `cp ${quote(from)} ${quote(to)}`);
 

@@ -38,6 +38,7 @@ export const captureTable = defineTable<Capture>({
   onReset: 'keep',
   token: 'none',
   files: { of: ({ id, sha256 }) => [{ path: manifestPath(id), range: 'whole', isList: false, sha256 }] },
+  charges: 'none',
 });
 
 /** A handler for `catch` that returns undefined if content is gone or damaged, but not if the host does not answer. */

@@ -8,33 +8,46 @@ import { readableSize } from '../progress.ts';
 interface Options {
   readonly data: string;
   readonly json?: boolean;
+  readonly hsms?: number;
 }
+
+type Size = number | 'none' | 'default';
 
 export function registerLimit(storage: Command): void {
   const command = storage
     .command('limit')
-    .description('limit how much the buckets, volumes and snapshots of an account may hold together')
+    .description('limit how much an account may store, and how many HSMs it may run')
     .argument('<account>', 'twelve digits', parseAccountArgument)
-    .argument('<size>', 'such as 500GiB; `none` for no limit', parseLimit);
-  addServerOptions(command).action(
-    async (AccountId: string, limit: number | 'none', { data, json }: Options) => {
-      const Limit = limit === 'none' ? undefined : limit;
-      await callOperator(data, 'SetStorageLimit', { AccountId, Limit });
-      if (json) printJson({ AccountId, Limit });
-      else if (Limit === undefined) print(`Account ${AccountId} has no storage limit.`);
-      else print(`Account ${AccountId} may store ${readableSize(Limit)}.`);
-    },
-  );
+    .argument(
+      '<size>',
+      'such as 500GiB; `default` for a share of the free space; `none` for no limit',
+      parseSize,
+    )
+    .option('--hsms <count>', 'the most HSMs in all Regions together', parseCount);
+  addServerOptions(command).action(async (AccountId: string, size: Size, { data, json, hsms }: Options) => {
+    const Limit = typeof size === 'number' ? size : undefined;
+    const input = { AccountId, Limit, Unlimited: size === 'none' || undefined, Hsms: hsms };
+    await callOperator(data, 'SetStorageLimit', input);
+    if (json) return printJson(input);
+    if (Limit !== undefined) print(`Account ${AccountId} may store ${readableSize(Limit)}.`);
+    else print(`Account ${AccountId} has ${size === 'none' ? 'no' : 'the default'} storage limit.`);
+    if (hsms !== undefined) print(`Its limit on HSMs is ${hsms}.`);
+  });
 }
 
 const UNITS = ['', 'KiB', 'MiB', 'GiB', 'TiB'];
 
-function parseLimit(text: string): number | 'none' {
-  if (text === 'none') return text;
+function parseSize(text: string): Size {
+  if (text === 'none' || text === 'default') return text;
   const match = /^([0-9]{1,15}) ?(|[KMGT]iB)$/.exec(text);
   const bytes = match ? Number(match[1]) * 1024 ** UNITS.indexOf(match[2] ?? '') : Number.NaN;
   if (Number.isSafeInteger(bytes)) return bytes;
   throw new InvalidArgumentError(
-    'It must be a number of bytes, optionally with KiB, MiB, GiB or TiB; or `none`.',
+    'It must be a number of bytes, optionally with KiB, MiB, GiB or TiB; or `default`, or `none`.',
   );
+}
+
+function parseCount(text: string): number {
+  if (/^[0-9]{1,6}$/.test(text)) return Number(text);
+  throw new InvalidArgumentError('It must be a whole number.');
 }

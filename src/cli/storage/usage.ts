@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { StorageUsage } from '../../services/s3/operator/get-storage-usage.ts';
+import type { StorageUsage } from '../../operator/accounts/get-storage-usage.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson, printTable } from '../output.ts';
 import { addServerOptions } from '../program.ts';
@@ -8,21 +8,38 @@ import { readableSize } from '../progress.ts';
 interface Options {
   readonly data: string;
   readonly json?: boolean;
+  readonly recount?: boolean;
 }
 
 export function registerUsage(storage: Command): void {
   const command = storage
     .command('usage')
-    .description('show how much each S3 bucket holds, and the limits of accounts')
-    .argument('[account]', 'twelve digits (default: all accounts)');
-  addServerOptions(command).action(async (AccountId: string | undefined, { data, json }: Options) => {
-    const found = await callOperator(data, 'GetStorageUsage', { AccountId });
-    if (json) printJson(found);
-    else show(found);
-  });
+    .description('show what each account and each S3 bucket holds, and the limits of accounts')
+    .argument('[account]', 'twelve digits (default: all accounts)')
+    .option('--recount', 'count all rows first, in case the database was changed from outside');
+  addServerOptions(command).action(
+    async (AccountId: string | undefined, { data, json, recount }: Options) => {
+      if (recount) await callOperator(data, 'RecountStorage', {});
+      const found = await callOperator(data, 'GetStorageUsage', { AccountId });
+      if (json) printJson(found);
+      else show(found);
+    },
+  );
 }
 
 function show({ Accounts }: StorageUsage): void {
+  printTable(
+    ['ACCOUNT', 'RECORDS', 'CONTENT', 'VOLUMES', 'TOTAL', 'LIMIT', 'HSMS'],
+    Accounts.map(({ AccountId, Limit, HasDefaultShare, Hsms, HsmLimit, ...sizes }) => [
+      AccountId,
+      ...[sizes.RowBytes, sizes.ContentBytes, sizes.VolumeBytes, sizes.Bytes].map((bytes) =>
+        readableSize(bytes),
+      ),
+      Limit === undefined ? (HasDefaultShare ? 'default' : 'none') : readableSize(Limit),
+      HsmLimit === undefined ? String(Hsms) : `${Hsms} of ${HsmLimit}`,
+    ]),
+  );
+  print('');
   const buckets = Accounts.flatMap(({ AccountId, Buckets }) =>
     Buckets.map(({ Name, Current, Older, Parts }) => [
       AccountId,
@@ -33,9 +50,4 @@ function show({ Accounts }: StorageUsage): void {
   );
   if (buckets.length === 0) print('There are no buckets.');
   else printTable(['ACCOUNT', 'BUCKET', 'OBJECTS', 'SIZE', 'OLDER VERSIONS', 'OPEN UPLOADS'], buckets);
-  for (const { AccountId, VolumeBytes } of Accounts)
-    if (VolumeBytes) print(`Account ${AccountId} has volumes and snapshots of ${readableSize(VolumeBytes)}.`);
-  for (const { AccountId, Bytes, Limit } of Accounts)
-    if (Limit !== undefined)
-      print(`Account ${AccountId} has stored ${readableSize(Bytes)} of the ${readableSize(Limit)} allowed.`);
 }

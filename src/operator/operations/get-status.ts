@@ -54,7 +54,7 @@ const output = structure(
     AdminEndpoint: text,
     /** Absent for a server on SQLite. */
     Nodes: listOf(node),
-    /** Absent for a server on SQLite. `Url` has no password, and `Space` is absent without `store-size`. */
+    /** Absent for a server on SQLite. `Url` has no password, and `Space` is absent if it is not known. */
     Database: structure({ Url: text, Space: structure({ Bytes: count, FreeBytes: count }) }, ['Space']),
     /** Everything that needs the operator, the most urgent first. */
     Problems: listOf(structure({ Kind: text, Level: text, Summary: text, Detail: text, Advice: text })),

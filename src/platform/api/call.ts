@@ -64,6 +64,7 @@ export class PipelineCall implements Call<RowsChange> {
   readonly referer: string | undefined;
   readonly signature: Signature | undefined;
   readonly chosenId: string | undefined;
+  readonly isInternal: boolean;
   record: CallRecord = emptyRecord();
   budget: StepBudget;
   /** Set once the input is decoded and valid. */
@@ -96,6 +97,7 @@ export class PipelineCall implements Call<RowsChange> {
     this.referer = facts.referer;
     this.signature = facts.signature;
     this.chosenId = facts.chosenId;
+    this.isInternal = facts.isInternal === true;
     // An internal call is a step of work that was already admitted, so it is never throttled.
     this.admission = facts.isInternal ? 'authorised' : 'refused';
     this.#stream = facts.stream;

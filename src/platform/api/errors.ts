@@ -11,9 +11,14 @@ import { isConflict } from '../database/conflict.ts';
 import { StoreError } from '../database/contract.ts';
 import { RowError } from '../database/rows-contract.ts';
 import type { Admission } from './journal-budget.ts';
+import { QuotaError } from './limits.ts';
 
 /** The codes of services that have none of their own. */
-export const commonFaults: FaultNames = { internal: 'InternalFailure', unavailable: 'ServiceUnavailable' };
+export const commonFaults: FaultNames = {
+  quota: 'LimitExceededException',
+  internal: 'InternalFailure',
+  unavailable: 'ServiceUnavailable',
+};
 
 /** Errors of the engine after which a retry may succeed. */
 const transientCodes: readonly string[] = ['unavailable', 'sealed'];
@@ -21,6 +26,7 @@ const transientCodes: readonly string[] = ['unavailable', 'sealed'];
 /** Returns a ServiceError unchanged. A conflict becomes throttling, and anything else a generic server fault. */
 export function toServiceError(error: unknown, names: FaultNames): ServiceError {
   if (error instanceof ServiceError) return error;
+  if (error instanceof QuotaError) return new ServiceError(names.quota, error.message, 'client', error);
   if (isConflict(error)) return tooManyChanges(error);
   const cause = error instanceof JournalError ? error.cause : error;
   if (cause instanceof EngineError && transientCodes.includes(cause.code)) {

@@ -23,6 +23,8 @@ import { EventLoopBatch } from './event-loop-batch.ts';
 import type { RequestBody } from './http/body-stream.ts';
 import type { Client } from './http/trusted-proxies.ts';
 import type { Admission, JournalBudget } from './journal-budget.ts';
+import type { Ledger } from './ledger.ts';
+import { atLimitOf } from './limits.ts';
 import type { Protocol, Reply, Route } from './protocol.ts';
 import { RowQueues } from './row-queues.ts';
 import type { BoundOperation, Fields } from './services.ts';
@@ -33,6 +35,8 @@ export interface PipelineParts {
   readonly journal: Journal;
   /** Without it, no call is throttled for the size of its events. */
   readonly budget?: JournalBudget;
+  /** Without it, no change is refused for its size. */
+  readonly ledger?: Pick<Ledger, 'commit'>;
   readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
   readonly authorizer: Authorizer;
   readonly clock: Clock;
@@ -308,7 +312,8 @@ export class Pipeline {
     // Another change came first, so what the call read may be out of date.
     if ((await this.#queues.take(call.held, change)) && call.repeatable) throw new Waited();
     const event = this.#parts.encodeEvent(eventFacts(call));
-    await this.#parts.rows.commit({ ...change, event });
+    const { rows, ledger } = this.#parts;
+    await (ledger?.commit({ ...change, event }, atLimitOf(call)) ?? rows.commit({ ...change, event }));
     return event;
   };
 

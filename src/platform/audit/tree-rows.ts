@@ -51,6 +51,7 @@ const common = {
   onReset: 'keep',
   token: 'none',
   files: 'none',
+  charges: 'none',
 } as const;
 
 export const treeTable = defineTable<TreeRecord>({ name: 'log-tree', ...common });

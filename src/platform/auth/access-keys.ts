@@ -9,6 +9,7 @@ import type { Clock } from '../../core/clock.ts';
 import { type AccountId, FIRST_ACCOUNT, PARTITION, rootArn } from '../../core/ids.ts';
 import { type Binding, encodeBinding } from '../../engine/protocol/binding.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
+import { toAccountOfRow } from '../database/charges.ts';
 import type { RowsChange } from '../database/rows-contract.ts';
 import { defineTable } from '../database/table.ts';
 import { entityArn, type User } from './directory/entity.ts';
@@ -41,6 +42,7 @@ export const accessKeyTable = defineTable<AccessKey>({
   onReset: { keeps: ({ value }) => value.type === 'Root' && value.account === FIRST_ACCOUNT },
   token: { binding: ({ id, value }) => accessKeyBinding(id, value) },
   files: 'none',
+  charges: toAccountOfRow,
 });
 
 const BASE32 = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567';

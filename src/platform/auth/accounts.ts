@@ -5,6 +5,7 @@ import type { Clock } from '../../core/clock.ts';
 import { type AccountId, assertDefined, FIRST_ACCOUNT, parseAccountId } from '../../core/ids.ts';
 import type { Law } from '../../core/laws.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
+import { toAccountOfId } from '../database/charges.ts';
 import type { Rows, RowsChange } from '../database/rows-contract.ts';
 import { scanAll } from '../database/scan-all.ts';
 import { defineTable, joinChanges } from '../database/table.ts';
@@ -17,8 +18,10 @@ export interface Account {
   readonly alias?: string | null;
   /** The laws that the account has declared for itself. */
   readonly laws?: readonly Law[];
-  /** The maximum total size of the account's S3 buckets, in bytes. */
-  readonly storageLimit?: number;
+  /** The most bytes that the account may hold, or null for no limit. Without these two, the defaults apply. */
+  readonly storageLimit?: number | null;
+  /** The most HSMs that it may have in all Regions. */
+  readonly hsmLimit?: number;
   /** While the account is suspended, the id of the restore that suspended it. */
   readonly suspendedBy?: string;
   /** Milliseconds since the epoch. */
@@ -35,6 +38,7 @@ export const accountTable = defineTable<Account>({
   onReset: { keeps: ({ id }) => id === FIRST_ACCOUNT },
   token: 'none',
   files: 'none',
+  charges: toAccountOfId,
 });
 
 const IDS = 10 ** 12;

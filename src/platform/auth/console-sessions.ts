@@ -3,11 +3,13 @@
  * credential that asked for it: its caller is that credential's caller, looked up again for every request. A row has
  * only a hash of the key's id, from which an engine derives the secret. Backups leave the rows out.
  */
+
 import { hash, randomUUID } from 'node:crypto';
 import type { Caller } from '../../core/call.ts';
 import type { Clock } from '../../core/clock.ts';
 import { takeRandom } from '../../core/random-pool.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
+import { toAccountOfId } from '../database/charges.ts';
 import { retryConflicts } from '../database/conflict.ts';
 import type { Rows, Stored } from '../database/rows-contract.ts';
 import { scanAll } from '../database/scan-all.ts';
@@ -53,6 +55,7 @@ export const consoleKeyTable = defineTable<KeyRow>({
   onReset: 'keep',
   token: 'none',
   files: 'none',
+  charges: toAccountOfId,
 });
 
 export interface ConsoleSessionParts {

@@ -62,6 +62,30 @@ export interface RowRange extends IdRange {
   readonly table: TableName;
 }
 
+/** The quantities that the ledger counts: docs/decisions/ledger.md. */
+export interface Amounts {
+  readonly rowCount: number;
+  readonly rowBytes: number;
+  /** The sizes of objects and other files, before encryption. */
+  readonly contentBytes: number;
+  /** The sizes of volumes and snapshots, whether or not their blocks have been written. */
+  readonly provisionedBytes: number;
+  readonly processes: number;
+}
+
+export interface AccountUsage extends Amounts {
+  readonly account: string;
+}
+
+/**
+ * The amounts of some rows of one table. The rows inside a bucket do not name its owner, so their `account` is empty.
+ * The entry of the bucket's own row has both names, and all others have an empty `bucket`.
+ */
+export interface LedgerEntry extends AccountUsage {
+  readonly bucket: string;
+  readonly table: TableName;
+}
+
 export interface StoreChange {
   /** Conditions on rows that the change does not write. */
   readonly expect?: readonly RowState[];
@@ -80,6 +104,8 @@ export interface StoreChange {
    * caches and the next backup read them again.
    */
   readonly announce?: readonly RowRef[];
+  /** The store adds these to its ledger. That has no condition, so it causes no conflict. */
+  readonly entries?: readonly LedgerEntry[];
   /** The journal's wrapper of the store turns this event and `copies` into `batch`. */
   readonly event?: CommitEvent;
   readonly copies?: readonly CommitEvent[];
@@ -141,6 +167,7 @@ export interface StoreCut extends CutFacts {
    * deleted row. An empty page is the end.
    */
   next(since?: string): Promise<readonly Row[]>;
+  ledger(): Promise<readonly LedgerEntry[]>;
   /** Erasures wait for this. */
   close(): Promise<void>;
 }
@@ -153,6 +180,8 @@ export interface Store {
   scan(table: TableName, prefix: string, options: ScanOptions): Promise<readonly Row[]>;
   /** Returns how many rows a scan without limit would find. */
   count(table: TableName, prefix: string): Promise<number>;
+  /** Sums the ledger for one account, or for each. An account without entries is left out. */
+  usage(account?: string): Promise<readonly AccountUsage[]>;
   /** Applies a change atomically and durably. Rejects with StoreError `conflict` if a condition does not hold. */
   commit(change: StoreChange): Promise<CommitResult>;
   /**

@@ -35,6 +35,7 @@ export const ofRunningNodes = {
   onReset: 'keep',
   token: 'none',
   files: 'none',
+  charges: 'none',
 } as const;
 
 /** The id is the node's name. */

@@ -6,7 +6,17 @@
 
 import type { KeyObject } from 'node:crypto';
 import type { MaybePromise } from '../../core/maybe-promise.ts';
-import type { ChangeEntry, CommitEvent, Row, RowRange, RowRef, ScanOptions, TableName } from './contract.ts';
+import type {
+  Amounts,
+  ChangeEntry,
+  CommitEvent,
+  LedgerEntry,
+  Row,
+  RowRange,
+  RowRef,
+  ScanOptions,
+  TableName,
+} from './contract.ts';
 
 export interface Stored<T> {
   readonly id: string;
@@ -20,12 +30,33 @@ export interface Stored<T> {
 /** Identifies a row as it was read. */
 export type ReadRow = Pick<Stored<unknown>, 'version' | 'mac'>;
 
+/** Says who pays for a row, and for what beside the row itself. */
+export type Charge = Partial<Pick<Amounts, 'contentBytes' | 'provisionedBytes' | 'processes'>> &
+  (
+    | { readonly account: string; readonly bucket?: string }
+    | { readonly account?: never; readonly bucket: string }
+  );
+
+export interface Charges<Row> {
+  /** The result MUST depend on the row alone. Undefined means that the row is the server's. */
+  of(row: Pick<Stored<Row>, 'id' | 'value'>): Charge | undefined;
+}
+
+interface WrittenRow extends RowRef {
+  readonly charges: Charges<object> | 'none';
+}
+
 /** Built by the methods of a `Table`, and merged by `joinChanges`. `read` is undefined if the row must not exist. */
 export interface RowsChange {
   readonly expect?: readonly (RowRef & { readonly read: ReadRow | undefined })[];
   readonly expectEmpty?: readonly RowRange[];
-  readonly put?: readonly (RowRef & { readonly read: ReadRow | undefined; readonly value: object })[];
-  readonly delete?: readonly (RowRef & { readonly read: ReadRow | 'index-entry' })[];
+  readonly put?: readonly (WrittenRow & {
+    readonly read: Stored<object> | undefined;
+    readonly value: object;
+  })[];
+  readonly delete?: readonly (WrittenRow & { readonly read: Stored<object> | 'index-entry' })[];
+  /** The entries for the ledger. By default they are computed from `put` and `delete`. */
+  readonly entries?: readonly LedgerEntry[];
   readonly event?: CommitEvent;
   /** Work that must succeed before the commit, such as writing a file that a row refers to. */
   readonly after?: Promise<void>;

@@ -1,5 +1,6 @@
 /** Implements rows-contract.ts over a store. */
 
+import { EntrySums, entriesOf } from './charges.ts';
 import { isId } from './check.ts';
 import { coalesceRuns } from './coalesce-runs.ts';
 import {
@@ -120,6 +121,7 @@ class AuthenticatedRows implements FrontRows {
     for (const { table } of [...unsigned, ...(change.delete ?? []), ...(change.expect ?? [])])
       this.#table(table);
     const { event } = change;
+    const { entries } = new EntrySums(change.entries ?? entriesOf(change));
     const [macs] = await Promise.all([this.#authenticator.authenticate(unsigned), change.after]);
     const put = unsigned.map((row, i) => ({
       ...row,
@@ -134,6 +136,7 @@ class AuthenticatedRows implements FrontRows {
         ...(change.expectEmpty && { expectEmpty: change.expectEmpty }),
         ...(change.delete && { delete: change.delete.map(stateOf) }),
         put,
+        ...(entries.length > 0 && { entries }),
         ...(event && { event }),
         ...(event?.copies && { copies: event.copies }),
       });

@@ -6,7 +6,7 @@
 import type { MaybePromise } from '../../core/maybe-promise.ts';
 import type { Binding, TokenKind } from '../../engine/protocol/binding.ts';
 import type { IdRange, TableName } from './contract.ts';
-import type { Rows, RowsChange, Stored } from './rows-contract.ts';
+import type { Charges, Rows, RowsChange, Stored } from './rows-contract.ts';
 
 /** The methods write nothing. They return a change for `Rows.commit`, which conflicts unless its condition holds. */
 export interface Table<Row> extends TableDefinition<Row> {
@@ -41,6 +41,9 @@ interface IndexDefinition<Row> extends TableDefinition<Row> {
   readonly vacant?: Row;
 }
 
+/** An entry that is deleted unread cannot be refunded, so only an index whose entries stay can charge for them. */
+type IndexCharges<Row> = { readonly vacant: Row } | { readonly charges: 'none' };
+
 interface IndexSource<Row> {
   readonly table: Table<object>;
   entries(owner: Stored<object>): readonly (readonly [id: string, value: Row])[];
@@ -55,7 +58,7 @@ export const indexSource = <Owner extends object, Row>(
 /** The kinds of secret that a row can have, always encrypted. */
 export type RowSecret = TokenKind | 'domain-state' | 'bucket-key' | 'data-key';
 
-/** No member is optional, so that a table cannot be left out of backups, resets or rotations by accident. */
+/** No member is optional, so that a table cannot be left out of backups, resets, rotations or the ledger by accident. */
 export interface TableDefinition<Row> {
   readonly name: TableName;
   /** The first schema version that has the table. A Lockholm that knows only older ones refuses the database. */
@@ -78,6 +81,11 @@ export interface TableDefinition<Row> {
   readonly token: { binding(row: Stored<Row>, rows: Rows): MaybePromise<Binding | undefined> } | 'none';
   /** The content outside the database that a row refers to. */
   readonly files: { of(row: Row): readonly FileRef[] } | 'none';
+  /**
+   * The account that pays for each row in the ledger: docs/decisions/ledger.md. With `none`, a call of a tenant MUST NOT
+   * add more than a few small rows. Rows that an account must not learn of, such as a legal order's, MUST have `none`.
+   */
+  readonly charges: Charges<Row> | 'none';
 }
 
 /** Content that is durable before a row names it, and never changes. Await `BackupView.mayRemove` before removing it. */
@@ -100,15 +108,15 @@ export interface FileRef {
 
 /** Defines a table. Put the definition beside its row type. */
 export function defineTable<Row extends object>(definition: TableDefinition<Row>): Table<Row> {
-  const table = definition.name;
-  const upsert: Table<Row>['upsert'] = (id, read, value) => ({ put: [{ table, id, read, value }] });
+  const { name: table, charges } = definition;
+  const upsert: Table<Row>['upsert'] = (id, read, value) => ({ put: [{ table, charges, id, read, value }] });
   return {
     ...definition,
     as: <Other extends object>() => defineTable<Other>(definition as TableDefinition<object>),
     insert: (id, value) => upsert(id, undefined, value),
     update: (read, value) => upsert(read.id, read, value),
     upsert,
-    delete: (read) => ({ delete: [{ table, id: read.id, read }] }),
+    delete: (read) => ({ delete: [{ table, charges, id: read.id, read }] }),
     expect: (read) => ({ expect: [{ table, id: read.id, read }] }),
     expectAbsent: (id) => ({ expect: [{ table, id, read: undefined }] }),
     expectEmpty: (range) => ({ expectEmpty: [{ table, ...range }] }),
@@ -116,11 +124,15 @@ export function defineTable<Row extends object>(definition: TableDefinition<Row>
 }
 
 /** Defines an index. Put the definition beside the table that it points to. */
-export const defineIndex = <Row extends object>(definition: IndexDefinition<Row>): Index<Row> => ({
+export const defineIndex = <Row extends object>(
+  definition: IndexDefinition<Row> & IndexCharges<Row>,
+): Index<Row> => ({
   ...definition,
   ...defineTable<Row>(definition),
   deleteWith: (owner, ...ids) =>
-    joinChanges(owner, { delete: ids.map((id) => ({ table: definition.name, id, read: 'index-entry' })) }),
+    joinChanges(owner, {
+      delete: ids.map((id) => ({ table: definition.name, charges: 'none', id, read: 'index-entry' })),
+    }),
 });
 
 /** Returns a table for code that does not interpret its rows. It has the properties of the server's own records. */
@@ -134,6 +146,7 @@ export const untypedTable = (name: TableName): Table<object> =>
     onReset: 'keep',
     token: 'none',
     files: 'none',
+    charges: 'none',
   });
 
 /** Single records of the server, each with an id and a row type of its own. */

@@ -7,6 +7,7 @@ export const withCommit = (store: Store, commit: Store['commit']): Store => ({
   getTogether: (refs) => store.getTogether(refs),
   scan: (table, prefix, options) => store.scan(table, prefix, options),
   count: (table, prefix) => store.count(table, prefix),
+  usage: (account) => store.usage(account),
   changes: (position, limit) => store.changes(position, limit),
   position: () => store.position(),
   erase: () => store.erase(),

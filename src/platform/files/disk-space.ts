@@ -57,10 +57,22 @@ export function freeSpace(folder: string): FreeSpace {
 
 const RESERVED_FILES = 256;
 
-/** Returns the free space beyond the reserve, which is 2% of the disk, from 64 MiB to 1 GiB, but at most a third. */
+/** The reserve is 2% of the disk, from 64 MiB to 1 GiB, but at most a third. */
+const reserveOf = (total: number): number => Math.min(Math.max(total / 50, 64 * MIB), 1024 * MIB, total / 3);
+
+/** Returns the free space beyond the reserve. */
 export function spaceForContent({ bytes, files, total }: FreeSpace): Pick<FreeSpace, 'bytes' | 'files'> {
-  const reserve = Math.min(Math.max(total / 50, 64 * MIB), 1024 * MIB, total / 3);
-  return { bytes: Math.max(0, bytes - reserve), files: Math.max(0, files - RESERVED_FILES) };
+  return { bytes: Math.max(0, bytes - reserveOf(total)), files: Math.max(0, files - RESERVED_FILES) };
+}
+
+/**
+ * Returns the bytes that tenants' rows may take. They may use a quarter of the reserve, so that accounts can still create
+ * keys when content has filled the disk. The rest is for events, and for the calls that revoke and delete. `reusable`
+ * is the unused space inside the database. It may be an estimate, so it counts only while half of the reserve is left.
+ */
+export function spaceForRows({ bytes, total }: FreeSpace, reusable: number): number {
+  const reserve = reserveOf(total);
+  return Math.max(0, bytes - (reserve * 3) / 4 + (bytes > reserve / 2 ? reusable : 0));
 }
 
 /** The free space required for a new data folder: several times its initial size. */

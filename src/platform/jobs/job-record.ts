@@ -40,6 +40,8 @@ export const jobTable = defineTable<JobRecord>({
   onReset: 'keep',
   token: 'none',
   files: 'none',
+  // The jobs of a legal order name the account, whose usage must not reveal them.
+  charges: 'none',
 });
 
 const KIND = /^[a-z][a-z0-9-]{0,62}$/;

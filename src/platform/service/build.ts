@@ -11,7 +11,8 @@ import { TAG_MEMBERS } from './resolvers.ts';
 type Buildable<Deps> = Pick<
   ServiceDefinition<Deps>,
   'name' | 'actionPrefix' | 'model' | 'errors' | 'operations'
->;
+> &
+  Partial<Pick<ServiceDefinition, 'atLimit'>>;
 
 /**
  * Builds every operation of the model. Throws if a row contradicts the model, so that the server does not start. With
@@ -22,7 +23,7 @@ export function buildService<Deps>(
   deps: NoInfer<Deps>,
   refusedWhere?: string,
 ): Service {
-  const { name, model, errors } = definition;
+  const { name, model, errors, atLimit = {} } = definition;
   const operations = new Map<string, Operation>();
   for (const row of refusedWhere === undefined ? definition.operations : []) {
     if (operations.has(row.name)) throw new Error(`operation ${row.name} is defined twice`);
@@ -42,7 +43,7 @@ export function buildService<Deps>(
       audit: () => null,
     });
   }
-  return { name, eventSource: principalOf(definition), faults: errors, operations };
+  return { name, eventSource: principalOf(definition), faults: errors, atLimit, operations };
 }
 
 function buildOperation<Deps>(

@@ -3,7 +3,7 @@
  * because the generators and the commands read it without a server. See "Adding a service" in CONTRIBUTING.md.
  */
 
-import type { FaultNames, Service } from '../../core/call.ts';
+import type { AtLimit, FaultNames, Service } from '../../core/call.ts';
 import type { ServiceError } from '../../core/errors.ts';
 import type { MaybePromise } from '../../core/maybe-promise.ts';
 import type { Model } from '../../core/shapes/operation-model.ts';
@@ -39,6 +39,12 @@ export interface ServiceDefinition<Deps = unknown, Started extends Deps = Deps> 
   readonly operations: readonly OperationRow<Deps>[];
   /** What each action gives its caller. The custody report counts an omitted action as control of the account. */
   readonly effects: Effects;
+  /**
+   * The operations that may add to an account at its limit, because it needs them to use, revoke or delete what it has.
+   * Those whose names begin with a verb of removal, such as `Delete`, are `allowed` by default, and all others `refused`.
+   * Repeating an `allowed` operation MUST NOT keep adding rows. `internal` allows only the calls of other services.
+   */
+  readonly atLimit: Readonly<Record<string, AtLimit | 'internal'>>;
   /** The operations that the console's listener serves. It MUST NOT serve one that carries an object or a block. */
   readonly inConsole: 'all' | readonly string[];
   /** Required if a table has `files`. */

@@ -8,6 +8,7 @@ import type { Caller } from '../../core/call.ts';
 import type { Clock } from '../../core/clock.ts';
 import type { AccountId, AccountRegion } from '../../core/ids.ts';
 import type { JsonObject } from '../../core/json.ts';
+import type { Ledger } from '../api/ledger.ts';
 import type { EncodedEvent, EventFacts, Journal } from '../audit/contract.ts';
 import type { Rows, RowsChange } from '../database/rows-contract.ts';
 
@@ -25,6 +26,7 @@ const callerOf = (source: string, account: AccountId): Caller => ({
 export interface ServiceEventParts {
   readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
   readonly rows: Rows;
+  readonly ledger?: Pick<Ledger, 'commit'>;
   readonly journal: Journal;
   readonly clock: Clock;
 }
@@ -39,6 +41,8 @@ export interface ServiceEvent<Name extends string> extends EventStart, AccountRe
   readonly name: Name;
   readonly resources: readonly string[];
   readonly additionalEventData: JsonObject;
+  /** Set it if a tenant's call has caused the change. It is then refused if the account is at its limit. */
+  readonly isRequested?: true;
 }
 
 export interface EventsOf<Name extends string> {
@@ -50,11 +54,14 @@ export interface EventsOf<Name extends string> {
 /** Returns a service's event recorder. `commit` stores a change and its event atomically, then journals the event. */
 export function serviceEvents(
   source: string,
-  { encodeEvent, rows, journal, clock }: ServiceEventParts,
+  { encodeEvent, rows, ledger, journal, clock }: ServiceEventParts,
 ): EventsOf<string> {
   return {
     begin: () => ({ eventId: randomUUID(), time: clock.now() }),
-    async commit(change, { eventId, time, account, region, name, resources, additionalEventData }) {
+    async commit(
+      change,
+      { eventId, time, account, region, name, resources, additionalEventData, isRequested },
+    ) {
       const event = encodeEvent({
         id: eventId,
         requestId: eventId,
@@ -74,7 +81,8 @@ export function serviceEvents(
         responseElements: null,
         additionalEventData,
       });
-      await rows.commit({ ...change, event });
+      if (isRequested && ledger) await ledger.commit({ ...change, event }, 'refused');
+      else await rows.commit({ ...change, event });
       await journal.append(event);
     },
   };

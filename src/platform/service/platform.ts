@@ -9,6 +9,7 @@ import type { Engine } from '../../engine/protocol/messages.ts';
 import type { Device } from '../../hsm-host/devices.ts';
 import type { HsmHosts } from '../../hsm-host/hosts.ts';
 import type { VolumeClient } from '../../volume-host/client.ts';
+import type { Ledger } from '../api/ledger.ts';
 import type { AccountLog, ServerJournal } from '../audit/contract.ts';
 import type { ServerHistory } from '../audit/history.ts';
 import type { LogTree } from '../audit/log-tree.ts';
@@ -27,6 +28,8 @@ import type { ResourceType } from './resource.ts';
 /** The part that all services share. */
 export interface SharedPlatform {
   readonly rows: Rows;
+  /** `call.commit` applies the limits of accounts. Use this for anything else that a tenant can add. */
+  readonly ledger: Pick<Ledger, 'commit' | 'reserve' | 'describe'>;
   readonly feed: ChangeFeed;
   /** Undefined if the database has only one server. */
   readonly peers?: Peers | undefined;
@@ -72,7 +75,7 @@ export interface Peers {
   readonly isDatabaseDown: () => boolean;
   /** Identifies the running database. The value survives neither a restart of PostgreSQL nor any kind of copy. */
   readonly site: () => Promise<string>;
-  /** Returns what is left of `store-size`, as measured within the last seconds. */
+  /** Returns the space that is left in the database, as measured within the last seconds. */
   readonly databaseSpace: () => FreeSpace;
 }
 

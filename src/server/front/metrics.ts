@@ -9,6 +9,8 @@ import { logProblems } from '../../log/problems.ts';
 import type { CallObserver } from '../../platform/api/pipeline.ts';
 import { hasCosigned } from '../../platform/audit/log-tree.ts';
 import { OPERATOR_SERVICE } from '../../platform/auth/authorizer.ts';
+import { bytesOf } from '../../platform/database/charges.ts';
+import type { AccountUsage } from '../../platform/database/contract.ts';
 import { isAlive } from '../../platform/database/nodes.ts';
 import { lockholmVersion } from '../../platform/files/version.ts';
 import { sealProblems } from '../../seal/problems.ts';
@@ -38,6 +40,13 @@ const countStates = (states: readonly string[], all?: readonly { readonly state:
 /** A counter that cannot be read is omitted, because a zero would look like a restart. */
 const known = (values: Readonly<Record<string, number | undefined>>): Samples =>
   Object.entries(values).flatMap(([label, value]) => (value === undefined ? [] : [[label, value] as const]));
+
+const largest = (usage: readonly AccountUsage[], measure: (used: AccountUsage) => number): Samples =>
+  usage
+    .map((used) => [used.account, measure(used)] as const)
+    .filter(([, value]) => value > 0)
+    .sort(([, a], [, b]) => b - a)
+    .slice(0, 10);
 
 const STORE_STATES = ['CONNECTED', 'CONNECTING', 'FAILED', 'DISCONNECTED', 'DISCONNECTING'];
 const BUCKETS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1, 5, 30];
@@ -69,6 +78,14 @@ const rows: Readonly<Record<string, Metric>> = {
   ),
   disk_size_bytes: by('folder', 'Size of the disk under a folder.', ({ measureDisks }) =>
     measureDisks().map(({ id, total }) => [id, total]),
+  ),
+  account_bytes: by(
+    'account',
+    'Bytes that count towards the storage limit, for the ten largest accounts.',
+    ({ usage }) => largest(usage, bytesOf),
+  ),
+  account_hsms: by('account', 'HSMs in all Regions, for the ten accounts with the most.', ({ usage }) =>
+    largest(usage, ({ processes }) => processes),
   ),
   backup_age_seconds: single('Age of the newest backup; infinite if none is known.', ({ state, clock }) =>
     state.backup?.backedUp
@@ -185,9 +202,11 @@ export function startMetrics(server: MonitoredFront): () => Promise<Registry> {
 }
 
 /** Most metrics come from the state that the monitor reads for its detectors. */
-async function inspect({ monitor, host }: MonitoredFront) {
+async function inspect({ monitor, host, store }: MonitoredFront) {
   return {
     problems: await monitor.inspect(),
+    // An outage of the database is among the problems, which must still be reported.
+    usage: await store.usage().catch(() => []),
     kms: await host.use(kmsService),
     state: {
       seal: monitor.stateOf(sealProblems),

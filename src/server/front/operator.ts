@@ -22,6 +22,8 @@ export async function startOperator(front: MonitoredFront, endpoints: Endpoints)
   const { keyStores } = await host.use(kmsService);
   const parts: OperatorParts = {
     ...{ rows, engine, clock, server, jobs, tree },
+    store: front.store,
+    tables: front.tables,
     journal: audit.journal,
     missingEntries: audit.missingEntries,
     backup: () => backupStatus(front.backups),

@@ -5,22 +5,26 @@ import type { Call } from '../../core/call.ts';
 import { requireAllowedWhileHeld } from '../../log/operations/refused-rows.ts';
 import { addressMatcher, clientOf } from '../../platform/api/http/trusted-proxies.ts';
 import { JournalBudget } from '../../platform/api/journal-budget.ts';
+import { Ledger } from '../../platform/api/ledger.ts';
 import { Pipeline } from '../../platform/api/pipeline.ts';
 import { PolicyAuthorizer } from '../../platform/auth/policy-authorizer.ts';
 import { CatchUp } from '../../platform/database/catch-up.ts';
 import { StoreError } from '../../platform/database/contract.ts';
 import { isAlive } from '../../platform/database/nodes.ts';
 import { DatabaseSpace } from '../../platform/database/postgres/space.ts';
+import { RowSpace } from '../../platform/database/row-space.ts';
 import { journalPath } from '../../platform/files/data-files.ts';
 import { freeSpace } from '../../platform/files/disk-space.ts';
+import { getBucket } from '../../services/s3/index.ts';
 import type { JoinedFront, JoinedNode } from './node.ts';
 
 /** `authorizer` and `catchUp` are also needed by services, and `freeSpace` measures what is left for the journal. */
-export function openPipeline(front: JoinedFront, suspension: Suspension) {
+export async function openPipeline(front: JoinedFront, suspension: Suspension) {
   const { settings, live, log, clock, closing, postgres, rows, events, commits, freshRows, joined } = front;
   const authorizer = suspension.guard(new PolicyAuthorizer(rows));
   const databaseSpace =
     postgres && closing.use(new DatabaseSpace(postgres.database, () => live.current.storeSize));
+  await databaseSpace?.measure();
   const measure = () => databaseSpace?.free ?? freeSpace(journalPath(settings.data));
   const budget = new JournalBudget({
     bytesPerDay: () => live.current.journalBudget,
@@ -29,11 +33,25 @@ export function openPipeline(front: JoinedFront, suspension: Suspension) {
     clock,
     log,
   });
+  const ledger = new Ledger({
+    store: front.store,
+    rows,
+    space: new RowSpace({
+      free: () => databaseSpace?.free ?? freeSpace(settings.data),
+      reusable: async () => databaseSpace?.reusable ?? front.sqlite?.reusableBytes() ?? 0,
+    }),
+    hasContentOnDisk: settings.objects === null,
+    ownerOf(name) {
+      const bucket = getBucket(rows, name);
+      return bucket instanceof Promise ? bucket.then((found) => found?.value.account) : bucket.value.account;
+    },
+  });
   const catchUp = postgres && closing.adopt(new CatchUp(rows, log), (open) => open.stop());
   const pipeline = new Pipeline({
     catchUp: catchUp?.run,
     ...events,
     budget,
+    ledger,
     rows,
     authorizer,
     log,
@@ -44,7 +62,7 @@ export function openPipeline(front: JoinedFront, suspension: Suspension) {
     beforeAnswer: commits.beforeAnswer,
     clientOf: clientOf(addressMatcher(settings.trustedProxies)),
   });
-  return { pipeline, authorizer, budget, catchUp, databaseSpace, freeSpace: measure };
+  return { pipeline, authorizer, budget, ledger, catchUp, databaseSpace, freeSpace: measure };
 }
 
 function countNodes(joined: JoinedNode | undefined): number {

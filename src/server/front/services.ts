@@ -11,6 +11,7 @@ import { withDefinitions } from '../../operator/subsystems.ts';
 import { restoreAuthority } from '../../operator/tls/stored-authority.ts';
 import { startOrders } from '../../orders/index.ts';
 import { createEraser } from '../../platform/database/eraser.ts';
+import { countIfNew } from '../../platform/database/recount.ts';
 import { erasureFailedPath } from '../../platform/files/data-files.ts';
 import { ClockGuard } from '../../platform/jobs/clock-guard.ts';
 import { LeaderJobs } from '../../platform/jobs/leader-jobs.ts';
@@ -37,6 +38,8 @@ export async function startServices(front: JoinedFront, hsmHost: HsmHosts, local
   using activation = new Activation({ ...front, suspension });
   const base = await openBase(front, suspension, useHosts(front, hsmHost, localVolumes));
   const host = await startHost(base, activation);
+  // A disk that is full must not stop the start, and the next one counts again.
+  await countIfNew(front).catch((error: unknown) => log.warn('the ledger could not be counted', { error }));
   const backup = await bindBackup({ ...base, host, clusters: (await host.use(cloudHsmService)).images });
   const identity = await identityForHosts(settings, rows);
   const outside = { backup, openHosts: () => base.openHosts(identity) };
@@ -82,7 +85,7 @@ async function openBase(front: JoinedFront, suspension: Suspension, hosts: Retur
   return {
     ...front,
     ...hosts,
-    ...openPipeline(front, suspension),
+    ...(await openPipeline(front, suspension)),
     suspension,
     erase: eraser.erase,
     erasureProblem: eraser.problem,
@@ -100,7 +103,7 @@ async function startHost(base: Base, activation: Activation): Promise<ServiceHos
   const host = new ServiceHost({
     services,
     shared,
-    events: { ...events, rows },
+    events: { ...events, rows, ledger: base.ledger },
     pipeline,
     refused: refusedServices(settings),
   });
@@ -129,6 +132,7 @@ function platformOf(base: Base, { mayRemove, onReady, whileLeading }: Activation
   return {
     ...{ rows, clock, guard, log, engine, hsmHost, volumeHost, authorizer, audit, tree, live, closing },
     feed: rows,
+    ledger: base.ledger,
     history: base.history,
     peers: joined &&
       catchUp && {

@@ -90,6 +90,12 @@ export const hsmBackupTable = defineTable<BackupRecord>({
         ? []
         : [{ path: `${HSM_BACKUPS_FOLDER}/${id}`, range: 'whole', isList: false, sha256: content.sha256 }],
   },
+  charges: {
+    of: ({ value: { account, state, content } }) => ({
+      account,
+      contentBytes: state === 'DELETED' ? 0 : (content?.size ?? 0),
+    }),
+  },
 });
 export type StoredBackup = Stored<BackupRecord>;
 

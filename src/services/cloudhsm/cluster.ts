@@ -46,6 +46,8 @@ export interface HsmRecord {
   readonly tampering?: Tampering | null;
   /** The backup that is made before the HSM is erased. */
   readonly lastBackup?: string;
+  /** An estimate of the size of its audit log, for the ledger. It is absent while the log is small. */
+  readonly logBytes?: number;
   /** Set on the last HSM before its removal, once all of the cluster's exports are recorded. */
   readonly heard?: boolean;
   /** Milliseconds since the epoch. */
@@ -128,6 +130,7 @@ export const clusterTable = defineTable<ClusterRecord>({
   onReset: 'keep',
   token: 'none',
   files: 'none',
+  charges: { of: ({ value: { account, hsms } }) => ({ account, processes: hsms.length, contentBytes: hsms.reduce((sum, { logBytes = 0 }) => sum + logBytes, 0) }) },
 });
 export type StoredCluster = Stored<ClusterRecord>;
 
@@ -144,6 +147,7 @@ export const hsmsByAddress = defineIndex<{ readonly hsmId: string }>({
   onReset: 'keep',
   token: 'none',
   files: 'none',
+  charges: 'none',
 });
 
 export const clusterRowId = (accountRegion: AccountRegion, id: string): string =>

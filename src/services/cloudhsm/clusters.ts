@@ -2,6 +2,7 @@
 
 import type { AccountRegion } from '../../core/ids.ts';
 import { accountRegionPrefix } from '../../core/ids.ts';
+import { toAccountOfId } from '../../platform/database/charges.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { defineTable } from '../../platform/database/table.ts';
@@ -21,6 +22,7 @@ export const hsmLimitTable = defineTable<Record<string, never>>({
   onReset: 'keep',
   token: 'none',
   files: 'none',
+  charges: toAccountOfId,
 });
 
 /** Looks up cluster rows. It never writes: callers commit the changes. */

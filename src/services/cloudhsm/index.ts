@@ -35,6 +35,7 @@ export const cloudHsmService = defineService({
   protocols: ['json', 'cbor'],
   signatures: 'standard',
   errors: {
+    quota: 'CloudHsmResourceLimitExceededException',
     internal: 'CloudHsmInternalFailureException',
     unavailable: 'CloudHsmServiceException',
     unsupported: notSupported,
@@ -43,6 +44,7 @@ export const cloudHsmService = defineService({
   resources: [clusterResource, backupResource],
   operations: Object.values(operations),
   effects,
+  atLimit: { RestoreBackup: 'allowed', PutResourcePolicy: 'overdraft' },
   inConsole: 'all',
   // The file of a backup names no others, and a reset keeps it.
   content: { listedFiles: async () => [], free: () => undefined },

@@ -35,6 +35,7 @@ export const cloudTrailService = defineService({
   ],
   // Events have names and encryption contexts, but no content, keys or secrets.
   effects: { LookupEvents: 'none', DescribeTrails: 'none', ListTrails: 'none' },
+  atLimit: {},
   inConsole: 'all',
   content: 'none',
   init: 'none',

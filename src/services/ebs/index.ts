@@ -27,6 +27,7 @@ export const ebsService = defineService({
   ],
   signatures: 'standard',
   errors: {
+    quota: 'ServiceQuotaExceededException',
     internal: 'InternalServerException',
     unavailable: 'InternalServerException',
     unsupported: (what) => invalid('INVALID_PARAMETER_VALUE', `${what} is not supported.`),
@@ -43,6 +44,7 @@ export const ebsService = defineService({
     PutSnapshotBlock: 'none',
     CompleteSnapshot: 'none',
   },
+  atLimit: { PutSnapshotBlock: 'allowed', CompleteSnapshot: 'allowed' },
   inConsole: [],
   content: 'none',
   init: 'none',

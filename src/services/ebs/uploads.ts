@@ -2,6 +2,7 @@
 
 import { type AccountRegion, accountRegionPrefix } from '../../core/ids.ts';
 import { deriveBlocks } from '../../core/kdf.ts';
+import { toAccountOfId } from '../../platform/database/charges.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { defineTable, joinChanges } from '../../platform/database/table.ts';
@@ -24,6 +25,7 @@ export const blockTable = defineTable<{
   onReset: 'clear',
   token: 'none',
   files: 'none',
+  charges: toAccountOfId,
 });
 
 export const blockRowId = (snapshotRow: string, index: number): string =>

@@ -13,7 +13,6 @@ import { volumeJobs } from './jobs.ts';
 import * as operations from './operations/index.ts';
 import { ec2Problems } from './problems.ts';
 import { snapshotResource, volumeResource } from './resources.ts';
-import { joinStorageLimits } from './storage-limit.ts';
 import {
   defaultsTable,
   deviceTable,
@@ -26,7 +25,6 @@ import {
 } from './tables.ts';
 
 async function start(platform: Platform): Promise<Ec2> {
-  await joinStorageLimits(platform);
   const attachments = new Attachments(platform);
   platform.volumeHost.onConnected(() => void attachments.reconcile());
   platform.whileLeading((term) => attachments.lead(term));
@@ -40,11 +38,17 @@ export const ec2Service = defineService({
   start,
   protocols: [{ own: (service, signatures) => ec2Query(service, signatures, model.metadata.xmlNamespace) }],
   signatures: 'standard',
-  errors: { internal: 'InternalError', unavailable: 'Unavailable', unsupported },
+  errors: {
+    quota: 'ResourceLimitExceeded',
+    internal: 'InternalError',
+    unavailable: 'Unavailable',
+    unsupported,
+  },
   tables: [volumeTable, snapshotTable, shareTable, deviceTable, slotTable, requestTable, defaultsTable],
   resources: [volumeResource, snapshotResource],
   operations: Object.values(operations),
   effects,
+  atLimit: { AttachVolume: 'allowed' },
   inConsole: 'all',
   content: {
     listedFiles: async () => [],
@@ -75,7 +79,6 @@ export { recordRead, UNKNOWN_POOL } from './provenance.ts';
 export { findSnapshot, newId, rowId, snapshotResource } from './resources.ts';
 export { validTags, validText } from './rules/tags.ts';
 export { snapshotTarget, withTagging } from './rules/targets.ts';
-export { reserveStorage } from './storage-limit.ts';
 export {
   backedUpPoolTable,
   defaultsTable,

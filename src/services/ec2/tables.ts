@@ -1,6 +1,7 @@
 /** The rows of volumes and snapshots. Each names the image of the same id on the volume host. */
 
 import { type AccountRegion, accountRegionPrefix } from '../../core/ids.ts';
+import { toAccountOfId } from '../../platform/database/charges.ts';
 import { defineIndex, defineTable, indexSource } from '../../platform/database/table.ts';
 
 export const GIB = 2 ** 30;
@@ -106,10 +107,21 @@ const common = {
   onReset: 'clear',
   token: 'none',
   files: 'none',
+  charges: toAccountOfId,
 } as const;
 
 /** The volume host owns the files, so rows name none. The empty list makes a reset call the service's `free`. */
-const image = { ...common, secret: 'data-key', files: { of: () => [] } } as const;
+const image = {
+  ...common,
+  secret: 'data-key',
+  files: { of: () => [] },
+  charges: {
+    of: ({ value: { account, size } }: { readonly value: ImageRecord }) => ({
+      account,
+      provisionedBytes: size * GIB,
+    }),
+  },
+} as const;
 
 /** Ids are `<account>/<region>/<volume id>`. */
 export const volumeTable = defineTable<VolumeRecord>({ ...image, name: 'volume' });
@@ -120,6 +132,7 @@ export const snapshotTable = defineTable<SnapshotRecord>({ ...image, name: 'snap
 export const shareTable = defineIndex<{ readonly owner: AccountRegion['account'] }>({
   ...common,
   name: 'snapshot-share',
+  charges: 'none',
   sources: [
     indexSource(snapshotTable, ({ value: { account: owner, region, id, sharedWith } }) =>
       sharedWith.map((account) => [`${account}/${region}/${id}`, { owner }]),
@@ -131,6 +144,7 @@ export const shareTable = defineIndex<{ readonly owner: AccountRegion['account']
 export const deviceTable = defineIndex<{ readonly volumeId: string }>({
   ...common,
   name: 'volume-device',
+  charges: 'none',
   sources: [
     indexSource(volumeTable, ({ value }) =>
       value.attachment ? [[deviceRowId(value, value.attachment), { volumeId: value.id }]] : [],
@@ -147,6 +161,7 @@ export const deviceRowId = (
 export const slotTable = defineIndex<{ readonly volumeId: string }>({
   ...common,
   name: 'attachment-slot',
+  charges: 'none',
   sources: [
     indexSource(volumeTable, ({ value: { id, attachment } }) =>
       attachment ? [[attachment.slot, { volumeId: id }]] : [],
@@ -165,6 +180,7 @@ export const requestTable = defineTable<{ readonly volumeId: string; readonly in
 export const backedUpPoolTable = defineTable<{ readonly until: number | null }>({
   ...common,
   name: 'backed-up-pool',
+  charges: 'none',
   backup: 'async',
   isDeciding: false,
   onReset: 'keep',

@@ -6,6 +6,7 @@
 import type { AccountRegion, AliasName, KeyId } from '../../core/ids.ts';
 import { accountRegionPrefix } from '../../core/ids.ts';
 import type { MaybePromise } from '../../core/maybe-promise.ts';
+import { toAccountOfId } from '../../platform/database/charges.ts';
 import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { defineIndex, defineTable, indexSource, joinChanges } from '../../platform/database/table.ts';
@@ -27,6 +28,7 @@ export const aliasTable = defineTable<AliasRecord>({
   onReset: 'clear',
   token: 'none',
   files: 'none',
+  charges: toAccountOfId,
 });
 export type StoredAlias = Stored<AliasRecord>;
 
@@ -53,6 +55,7 @@ export const aliasesByKey = defineIndex<NamedAlias>({
   onReset: 'clear',
   token: 'none',
   files: 'none',
+  charges: 'none',
 });
 
 /** Reads aliases by name or by target key. */

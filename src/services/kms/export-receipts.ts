@@ -13,6 +13,7 @@
 
 import type { AccountId } from '../../core/ids.ts';
 import type { KeyOrigin } from '../../hsm/protocol/values.ts';
+import { toAccountOfId } from '../../platform/database/charges.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { defineTable, joinChanges } from '../../platform/database/table.ts';
@@ -39,6 +40,7 @@ export const exportReceiptTable = defineTable<ExportReceipt>({
   onReset: 'keep',
   token: 'none',
   files: 'none',
+  charges: toAccountOfId,
 });
 
 /** An HSM key that also exists, or once existed, outside the HSMs. */

@@ -3,6 +3,7 @@
 import { type AccountRegion, accountRegionPrefix, PARTITION } from '../../core/ids.ts';
 import type { ConnectionErrorCodeType } from '../../core/shapes/kms.ts';
 import type { Binding } from '../../engine/protocol/binding.ts';
+import { toAccountOfId } from '../../platform/database/charges.ts';
 import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import { defineIndex, defineTable, indexSource } from '../../platform/database/table.ts';
 import { type KeyRecord, keyTable } from './key.ts';
@@ -51,6 +52,7 @@ export const externalStoreTable = defineTable<ExternalStoreRecord>({
   onReset: 'keep',
   token: { binding: async ({ value }) => proxyCredentialBinding(value) },
   files: 'none',
+  charges: toAccountOfId,
 });
 
 /** The external keys in use, each by one KMS key: `<account>/<region>/<store id>/<external key id>`. */
@@ -68,6 +70,7 @@ export const externalKeyTable = defineIndex<{ readonly keyId: string }>({
   onReset: 'clear',
   token: 'none',
   files: 'none',
+  charges: 'none',
 });
 
 /** Returns the id of an external key's row. With an empty `xksKeyId`, that is the prefix of all rows of the store. */

@@ -14,6 +14,7 @@ import {
 import { cacheKeyOf, LruCache, MIB, smallValue } from '../../core/lru-cache.ts';
 import type { MaybePromise } from '../../core/maybe-promise.ts';
 import type { GrantConstraints, GrantOperation } from '../../core/shapes/kms.ts';
+import { toAccountOfId } from '../../platform/database/charges.ts';
 import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { defineIndex, defineTable, indexSource, joinChanges } from '../../platform/database/table.ts';
@@ -56,6 +57,7 @@ export const grantTable = defineTable<GrantRecord>({
   onReset: 'clear',
   token: 'none',
   files: 'none',
+  charges: toAccountOfId,
 });
 type StoredGrant = Stored<GrantRecord>;
 
@@ -73,6 +75,7 @@ export const granteeTable = defineTable<GranteeRecord>({
   onReset: 'clear',
   token: 'none',
   files: 'none',
+  charges: toAccountOfId,
 });
 
 /** Service quota "Grants per KMS key". */
@@ -102,6 +105,7 @@ export const grantsByRetirer = defineIndex<Record<string, never>>({
   onReset: 'clear',
   token: 'none',
   files: 'none',
+  charges: 'none',
 });
 /** Adds the deletion of a grant's index entry, if it has one, to the change that ends the grant. */
 const withoutRetirer = (change: RowsChange, grant: GrantRecord): RowsChange =>

@@ -4,6 +4,7 @@
  */
 
 import { DAY_MS } from '../../core/clock.ts';
+import { toAccountOfId } from '../../platform/database/charges.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { defineTable, joinChanges } from '../../platform/database/table.ts';
@@ -43,6 +44,7 @@ export const importKeyTable = defineTable<ImportKeyRow>({
     },
   },
   files: 'none',
+  charges: toAccountOfId,
 });
 export interface FoundImportKey {
   readonly importKey: ImportKey;

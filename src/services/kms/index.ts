@@ -39,6 +39,7 @@ export const kmsService = defineService({
   protocols: ['json'],
   signatures: 'standard',
   errors: {
+    quota: 'LimitExceededException',
     internal: 'KMSInternalException',
     // KeyUnavailableException would blame a key, and operations such as CreateKey do not have it.
     unavailable: 'DependencyTimeoutException',
@@ -64,6 +65,17 @@ export const kmsService = defineService({
   resources: [keyResource],
   operations: Object.values(operations),
   effects,
+  atLimit: {
+    ScheduleKeyDeletion: 'allowed',
+    CancelKeyDeletion: 'allowed',
+    EnableKey: 'allowed',
+    ConnectCustomKeyStore: 'allowed',
+    PutKeyPolicy: 'overdraft',
+    UpdateCustomKeyStore: 'overdraft',
+    ImportKeyMaterial: 'overdraft',
+    GetParametersForImport: 'overdraft',
+    CreateGrant: 'internal',
+  },
   // The console manages keys. It never uses one, and never carries the password of a key store.
   inConsole: [
     ...Object.keys(model.operations).filter((name) => /^(?:Describe|Get|List|Enable|Disable)/.test(name)),

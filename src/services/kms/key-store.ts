@@ -7,6 +7,7 @@ import { createHash, randomUUID } from 'node:crypto';
 import { type AccountRegion, accountRegionPrefix, PARTITION } from '../../core/ids.ts';
 import type { ConnectionErrorCodeType, ConnectionStateType } from '../../core/shapes/kms.ts';
 import { type Binding, encodeBinding } from '../../engine/protocol/binding.ts';
+import { toAccountOfId } from '../../platform/database/charges.ts';
 import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import { defineTable, joinChanges } from '../../platform/database/table.ts';
 import type { ExternalStoreRecord } from './external-store.ts';
@@ -75,6 +76,7 @@ export const keyStoreTable = defineTable<KeyStoreRecord>({
   onReset: 'keep',
   token: 'none',
   files: 'none',
+  charges: toAccountOfId,
 });
 export type StoredKeyStore = Stored<KeyStoreRecord>;
 
@@ -119,6 +121,7 @@ export const credentialTable = defineTable<CredentialRow>({
     },
   },
   files: 'none',
+  charges: toAccountOfId,
 });
 
 /** Returns the table and id of the row that holds one of a store's passwords. */

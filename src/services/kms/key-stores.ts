@@ -3,6 +3,7 @@
 import type { AccountRegion } from '../../core/ids.ts';
 import { accountRegionPrefix } from '../../core/ids.ts';
 import type { MaybePromise } from '../../core/maybe-promise.ts';
+import { toAccountOfId } from '../../platform/database/charges.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { defineTable } from '../../platform/database/table.ts';
@@ -27,6 +28,7 @@ export const storeLimitTable = defineTable<Record<string, never>>({
   onReset: 'keep',
   token: 'none',
   files: 'none',
+  charges: toAccountOfId,
 });
 
 /**

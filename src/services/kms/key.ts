@@ -13,6 +13,7 @@ import {
   type Region,
 } from '../../core/ids.ts';
 import type { KeyKind } from '../../core/key-specs.ts';
+import { toAccountOfId } from '../../platform/database/charges.ts';
 import { defineTable } from '../../platform/database/table.ts';
 
 export interface Material {
@@ -125,6 +126,7 @@ export const keyTable = defineTable<KeyRecord>({
   onReset: 'clear',
   token: 'none',
   files: 'none',
+  charges: toAccountOfId,
 });
 
 /** Returns whether deletion is scheduled, including for a primary key that still waits for its replicas. */

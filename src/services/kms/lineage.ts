@@ -11,6 +11,7 @@
  */
 
 import { type AccountId, accountRegionPrefix } from '../../core/ids.ts';
+import { toAccountOfId } from '../../platform/database/charges.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { defineTable, joinChanges } from '../../platform/database/table.ts';
@@ -84,6 +85,7 @@ export const lineageTable = defineTable<LineageRecord>({
   onReset: 'clear',
   token: 'none',
   files: 'none',
+  charges: toAccountOfId,
 });
 
 /** The same table for uses in which only the ids matter, such as its indexes. */

@@ -57,6 +57,7 @@ async function createManagedKey(
     ...event,
     ...accountRegion,
     name: 'CreateKey',
+    isRequested: true,
     resources: [arnOf(record)],
     additionalEventData: { service: service.id, keyMaterialId: record.materials[0]?.id ?? null },
   });

@@ -8,6 +8,7 @@ import { accountRegionPrefix, assertDefined } from '../../core/ids.ts';
 import type { MaybePromise } from '../../core/maybe-promise.ts';
 import { encodeBinding } from '../../engine/protocol/binding.ts';
 import { encodeName, SCHEME_EXTERNAL, SCHEME_HSM } from '../../engine/protocol/ciphertext.ts';
+import { toAccountOfId } from '../../platform/database/charges.ts';
 import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
 import { defineTable } from '../../platform/database/table.ts';
 import type { BackupView } from '../../platform/service/platform.ts';
@@ -37,6 +38,7 @@ export const materialTable = defineTable<MaterialRow>({
     },
   },
   files: 'none',
+  charges: toAccountOfId,
 });
 
 /** Returns the table and id of the row that holds a material's token. */

@@ -10,6 +10,7 @@ import { noResource } from '../../platform/service/resolvers.ts';
 import { cloudTrailService } from '../cloudtrail/index.ts';
 import { ec2Service, getVolumeConnection } from '../ec2/index.ts';
 import { getAccountLaw, putAccountLaw } from './account-law.ts';
+import { getAccountUsage } from './account-usage.ts';
 import { countEvents, listEvents } from './events.ts';
 import { operation } from './operation.ts';
 import { getCustodianRules, listOperatorActions, listOrders } from './oversight.ts';
@@ -39,6 +40,7 @@ export const lockholmService = defineService({
   model,
   start: async ({
     rows,
+    ledger,
     engine,
     use,
     clock,
@@ -58,6 +60,7 @@ export const lockholmService = defineService({
       isShared: peers !== undefined,
     }),
     rows,
+    ledger,
     journal: audit.journal,
     tree,
     hasRefusedRows,
@@ -83,6 +86,7 @@ export const lockholmService = defineService({
     putRootRecipient,
     getAccountLaw,
     putAccountLaw,
+    getAccountUsage,
     getCustodianRules,
     listOperatorActions,
     listOrders,
@@ -109,6 +113,7 @@ export const lockholmService = defineService({
     PutRootRecipient: 'account',
     GetAccountLaw: 'none',
     PutAccountLaw: 'none',
+    GetAccountUsage: 'none',
     GetCustodianRules: 'none',
     ListOperatorActions: 'none',
     ListOrders: 'none',
@@ -126,10 +131,11 @@ export const lockholmService = defineService({
     ExplainCustody: 'none',
     ReportCustody: 'none',
   },
+  atLimit: { GetVolumeConnection: 'allowed', PutRootRecipient: 'overdraft' },
   // The console checks no proofs. The others would give a new link, a volume's content, or the next root access key.
   inConsole: [
     ...['RedeemSignInLink', 'EndConsoleSession'],
-    ...['GetAccountLaw', 'PutAccountLaw'],
+    ...['GetAccountLaw', 'PutAccountLaw', 'GetAccountUsage'],
     ...[
       'CountEvents',
       'ListEvents',

@@ -181,12 +181,6 @@ export const bucketNotEmpty = (bucket: string, hasVersions: boolean): RestXmlErr
     `The bucket you tried to delete is not empty${hasVersions ? '. You must delete all versions in the bucket.' : ''}`,
     { BucketName: bucket },
   );
-/** This error is Lockholm's own: AWS has no storage limit for accounts. */
-export const quotaExceeded = (limit: number): RestXmlError =>
-  error(
-    403,
-    'QuotaExceeded',
-  )(`The account that owns the bucket may store ${limit} bytes, and this request would exceed that.`);
 export const keyTooLong = (): RestXmlError => error(400, 'KeyTooLongError')('Your key is too long');
 export const metadataTooLarge = (): RestXmlError =>
   error(400, 'MetadataTooLarge')('Your metadata headers exceed the maximum allowed metadata size');

@@ -16,8 +16,6 @@ import { bucketsByAccount, bucketTable, objectTable } from './model/rows.ts';
 import { versionTable } from './model/versions/version-rows.ts';
 import { operationTable } from './operation-table.ts';
 import { claimStorage } from './operator/claim-storage.ts';
-import { getStorageUsage } from './operator/get-storage-usage.ts';
-import { setStorageLimit } from './operator/set-storage-limit.ts';
 import { describeStorageCheck, startStorageCheck } from './operator/storage-check.ts';
 import { s3Problems } from './problems.ts';
 import { S3Protocol } from './requests/protocol.ts';
@@ -26,10 +24,8 @@ import { content, startS3 } from './start.ts';
 
 const regionNames = new Map(PLACEHOLDER_REGIONS.map((name) => [name, HOME_REGION]));
 
-const operatorOperations = ({ s3: { rows, limits }, check, upkeep }: Awaited<ReturnType<typeof startS3>>) => [
+const operatorOperations = ({ check, upkeep }: Awaited<ReturnType<typeof startS3>>) => [
   claimStorage(upkeep),
-  getStorageUsage(rows, limits),
-  setStorageLimit(rows),
   startStorageCheck(check),
   describeStorageCheck(check),
 ];
@@ -45,7 +41,7 @@ export const s3Service = defineService({
   start: startS3,
   protocols: [{ own: (service, signatures, { place }) => new S3Protocol(signatures, service, place) }],
   signatures: { path: 'encoded-once', presigned: true, regionNames },
-  errors: { ...commonFaults, unsupported: notImplemented },
+  errors: { ...commonFaults, quota: 'QuotaExceeded', unsupported: notImplemented },
   tables: [
     s3RootTable,
     bucketTable,
@@ -62,6 +58,15 @@ export const s3Service = defineService({
   resources: [bucketResource],
   operations: operationTable.map(toOperationRow),
   effects,
+  atLimit: {
+    DeleteObject: 'overdraft',
+    DeleteObjects: 'overdraft',
+    PutBucketPolicy: 'overdraft',
+    PutPublicAccessBlock: 'overdraft',
+    PutAccountPublicAccessBlock: 'overdraft',
+    PutBucketLifecycleConfiguration: 'overdraft',
+    PutObjectLegalHold: 'overdraft',
+  },
   inConsole: [
     ...operationTable.filter(({ on, body }) => on !== 'object' && body !== 'form').map(({ name }) => name),
     ...['GetObjectAttributes', 'GetObjectTagging', 'HeadObject', 'UpdateObjectEncryption'],
@@ -99,9 +104,9 @@ export {
   getBucket,
   getObject,
   type ObjectRow,
+  objectTable,
   type StoredBucket,
 } from './model/rows.ts';
-export { elsewhere } from './model/storage/usage.ts';
 export {
   contentTables,
   isMarker,

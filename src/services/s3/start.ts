@@ -25,7 +25,6 @@ import type { S3 } from './model/s3.ts';
 import type { NamedContent } from './model/storage/content-rows.ts';
 import { StorageCheck } from './model/storage/storage-check.ts';
 import { StorageReclaimer } from './model/storage/storage-reclaimer.ts';
-import { StorageLimits } from './model/storage/usage.ts';
 import { readPartList } from './model/stored-object.ts';
 import { isObject, keyOfVersion, type StoredVersion } from './model/versions/version-rows.ts';
 import { OBJECTS_PER_LOG_LINE, openContent } from './open-content.ts';
@@ -122,7 +121,7 @@ export async function startS3(platform: Platform) {
     content: store,
     partLists: new LruCache({ bytes: 16 * MIB, sizeOf: ({ parts }) => parts.length * PART_BYTES }),
     reclaimer,
-    limits: new StorageLimits(rows, peers !== undefined),
+    ledger: platform.ledger,
     catchUp: peers?.catchUp,
     disk: upkeep === undefined ? disk : forRowsOnly(disk),
     clock,

@@ -31,6 +31,7 @@ export const stsService = defineService({
   resources: [],
   operations: Object.values(operations).map(recordingSessions),
   effects,
+  atLimit: {},
   // A console session must not obtain credentials that outlive it.
   inConsole: ['AssumeRoleWithWebIdentity', 'GetCallerIdentity'],
   content: 'none',

@@ -25,6 +25,7 @@ export const taggingService = defineService({
   protocols: ['json', 'cbor'],
   signatures: 'standard',
   errors: {
+    quota: 'ConstraintViolationException',
     internal: 'InternalServiceException',
     unavailable: 'InternalServiceException',
     unsupported: (what) => invalidParameter(`${what} is not supported yet.`),
@@ -33,6 +34,7 @@ export const taggingService = defineService({
   resources: [],
   operations: Object.values(operations),
   effects,
+  atLimit: {},
   inConsole: 'all',
   content: 'none',
   init: 'none',

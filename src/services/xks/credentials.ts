@@ -7,6 +7,7 @@ import type { Engine } from '../../engine/protocol/messages.ts';
 import { newAccessKeyId } from '../../platform/auth/access-keys.ts';
 import { XKS_PRINCIPAL } from '../../platform/auth/principal-of.ts';
 import type { CredentialKind } from '../../platform/auth/sigv4/signing-keys.ts';
+import { toAccountOfRow } from '../../platform/database/charges.ts';
 import { defineTable } from '../../platform/database/table.ts';
 import { type ProxyName, proxyArn } from './proxies.ts';
 
@@ -39,6 +40,7 @@ export const credentialTable = defineTable<ProxyCredential>({
   onReset: 'clear',
   token: { binding: ({ id, value }) => bindingOf(id, value) },
   files: 'none',
+  charges: toAccountOfRow,
 });
 
 /** Generates a credential. It exists once the caller commits `change`. `secret` MUST be shown only once. */

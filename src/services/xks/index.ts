@@ -52,6 +52,7 @@ export const xksService = defineService({
     DeleteProxyCredential: 'none',
     DeleteExternalKey: 'none',
   },
+  atLimit: { CreateProxyCredential: 'overdraft' },
   inConsole: [],
   content: 'none',
   init: 'none',

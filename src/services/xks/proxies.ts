@@ -3,6 +3,7 @@
 import { ServiceError } from '../../core/errors.ts';
 import { type AccountRegion, accountRegionPrefix, type KeyId, PARTITION } from '../../core/ids.ts';
 import type { Usage } from '../../core/shapes/xks.ts';
+import { toAccountOfId } from '../../platform/database/charges.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { defineTable } from '../../platform/database/table.ts';
@@ -39,6 +40,7 @@ export const proxyTable = defineTable<ProxyRecord>({
   onReset: 'clear',
   token: 'none',
   files: 'none',
+  charges: toAccountOfId,
 });
 
 export const proxyRowId = (proxy: ProxyName): string => accountRegionPrefix(proxy) + proxy.name;

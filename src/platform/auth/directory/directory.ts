@@ -6,6 +6,7 @@
 
 import type { ServiceError } from '../../../core/errors.ts';
 import type { AccountId } from '../../../core/ids.ts';
+import { toAccountOfId } from '../../database/charges.ts';
 import type { Rows, RowsChange, Stored } from '../../database/rows-contract.ts';
 import { defineIndex, indexSource, joinChanges } from '../../database/table.ts';
 import { accountTable } from '../accounts.ts';
@@ -44,6 +45,7 @@ export const nameTable = defineIndex<NameRecord>({
   onReset: 'clear',
   token: 'none',
   files: 'none',
+  charges: toAccountOfId,
 });
 
 /** The name of each kind in IAM's error messages. */

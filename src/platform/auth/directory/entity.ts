@@ -7,6 +7,7 @@
 import { randomInt } from 'node:crypto';
 import type { AccountId } from '../../../core/ids.ts';
 import type { Tag } from '../../../core/shapes/iam.ts';
+import { toAccountOfRow } from '../../database/charges.ts';
 import type { Stored } from '../../database/rows-contract.ts';
 import { defineTable, type Table } from '../../database/table.ts';
 
@@ -111,6 +112,7 @@ export const iamTable = defineTable<object>({
   onReset: 'clear',
   token: 'none',
   files: 'none',
+  charges: toAccountOfRow,
 });
 export const userTable = entityTable('user');
 export const groupTable = entityTable('group');

@@ -97,6 +97,16 @@ function encodeChange(change: StoreChange): string {
       mac: base64(mac),
       replaces: base64(replaces),
     })),
+    ledger: change.entries?.map((entry) => ({
+      account: entry.account,
+      bucket: entry.bucket,
+      tbl: entry.table,
+      row_count: entry.rowCount,
+      row_bytes: entry.rowBytes,
+      content_bytes: entry.contentBytes,
+      provisioned_bytes: entry.provisionedBytes,
+      processes: entry.processes,
+    })),
     batch: change.batch && { data: base64(change.batch.data), mac: base64(change.batch.mac) },
   });
 }

@@ -1,6 +1,7 @@
 /** A view of one instant: a REPEATABLE READ transaction (PostgreSQL manual, section 13.2.2). */
 import { checkPosition } from '../check.ts';
-import type { Row, StoreCut } from '../contract.ts';
+import type { LedgerEntry, Row, StoreCut } from '../contract.ts';
+import { allEntriesSql } from '../ledger-sql.ts';
 import type { Queryable, Transaction } from './database.ts';
 
 const PAGE_ROWS = 200;
@@ -39,6 +40,7 @@ export async function openCut(
       }
       return query<Row>(`FETCH ${PAGE_ROWS} FROM ${cursor}`);
     },
+    ledger: () => query<LedgerEntry>(allEntriesSql('lockholm.ledger')),
     query,
     close: rollback,
   };

@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { checkChange, checkId, checkLimit, checkPosition, checkPrefix, checkTable } from '../check.ts';
 import {
+  type AccountUsage,
   type ChangeEntry,
   KEEP_CHANGES,
   type Row,
@@ -12,6 +13,7 @@ import {
   StoreError,
   type TableName,
 } from '../contract.ts';
+import { accountRange, usageSql } from '../ledger-sql.ts';
 import { prefixEnd } from '../prefix.ts';
 import { newestSchema } from '../sqlite/migrate.ts';
 import type { PostgresAddress } from './address.ts';
@@ -131,6 +133,10 @@ export class PostgresStore implements Store {
     return Number(
       only(await this.database.query<{ count: string }>(sql, [table, prefix, prefixEnd(prefix)])).count,
     );
+  }
+
+  usage(account?: string) {
+    return this.database.query<AccountUsage>(usageSql('lockholm.ledger'), accountRange(account));
   }
 
   async commit(change: StoreChange) {

@@ -1,8 +1,9 @@
 /** Read transactions on further connections, which keep seeing one instant (sqlite.org/wal.html, section 2.2). */
 
 import { DatabaseSync } from 'node:sqlite';
-import type { Row } from '../contract.ts';
+import type { LedgerEntry, Row } from '../contract.ts';
 import { StoreError } from '../contract.ts';
+import { allEntriesSql } from '../ledger-sql.ts';
 import type { OpenedCut } from './messages.ts';
 import { schemaOf } from './migrate.ts';
 import { Reads } from './reads.ts';
@@ -50,9 +51,7 @@ export class Cuts {
   }
 
   next(cut: number, since: string | undefined): readonly Row[] {
-    const found = this.#open.get(cut);
-    if (found === undefined) throw new StoreError('unavailable', 'the read of the database was cancelled');
-    const { db, cursors } = found;
+    const { db, cursors } = this.#require(cut);
     const cursor = cursors.getOrInsertComputed(since, () =>
       since === undefined ? db.prepare(ALL).iterate() : db.prepare(CHANGED).iterate(BigInt(since)),
     );
@@ -68,6 +67,17 @@ export class Cuts {
       bytes += (value as Row).content.length;
     }
     return page;
+  }
+
+  ledger(cut: number): readonly LedgerEntry[] {
+    const found: readonly object[] = this.#require(cut).db.prepare(allEntriesSql('ledger')).all();
+    return found as readonly LedgerEntry[];
+  }
+
+  #require(cut: number): OpenCut {
+    const found = this.#open.get(cut);
+    if (found === undefined) throw new StoreError('unavailable', 'the read of the database was cancelled');
+    return found;
   }
 
   close(cut: number): void {

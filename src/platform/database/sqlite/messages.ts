@@ -1,8 +1,10 @@
 /** Messages between a front and its store worker: arrays of requests, and arrays of replies. */
 import type {
+  AccountUsage,
   ChangeEntry,
   CommitResult,
   CutFacts,
+  LedgerEntry,
   LogBatch,
   Row,
   RowRef,
@@ -27,6 +29,8 @@ export interface Operations {
   getTogether: { args: { refs: readonly RowRef[] }; result: readonly Row[] };
   scan: { args: { table: TableName; prefix: string; options: ScanOptions }; result: readonly Row[] };
   count: { args: { table: TableName; prefix: string }; result: number };
+  usage: { args: { account: string | undefined }; result: readonly AccountUsage[] };
+  reusableBytes: { args: object; result: number };
   commit: { args: { change: StoreChange }; result: CommitResult };
   changes: { args: { position: string; limit: number }; result: readonly ChangeEntry[] };
   position: { args: object; result: string };
@@ -36,6 +40,7 @@ export interface Operations {
   erase: { args: object; result: 'erased' };
   cut: { args: object; result: OpenedCut };
   readCut: { args: { cut: number; since: string | undefined }; result: readonly Row[] };
+  readLedger: { args: { cut: number }; result: readonly LedgerEntry[] };
   closeCut: { args: { cut: number }; result: undefined };
   close: { args: object; result: undefined };
 }

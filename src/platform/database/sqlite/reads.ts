@@ -2,6 +2,7 @@
 
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import {
+  type AccountUsage,
   type ChangeEntry,
   type LogBatch,
   type Row,
@@ -10,6 +11,7 @@ import {
   StoreError,
   type TableName,
 } from '../contract.ts';
+import { accountRange, usageSql } from '../ledger-sql.ts';
 import { prefixEnd } from '../prefix.ts';
 import type { BatchPage } from './messages.ts';
 
@@ -29,8 +31,9 @@ export class Reads {
   readonly #db: DatabaseSync;
   #batchIds: StatementSync | undefined;
   #batch: StatementSync | undefined;
+  #usage: StatementSync | undefined;
 
-  /** These queries work on every schema version. Those for batches do not, so they are prepared on first use. */
+  /** These queries work on every schema version. Those for batches and the ledger do not, so they are prepared on first use. */
   constructor(db: DatabaseSync) {
     this.#db = db;
     this.#get = db.prepare('SELECT id, version, content, mac FROM row WHERE tbl = ? AND id = ?');
@@ -69,6 +72,19 @@ export class Reads {
   count(table: TableName, prefix: string): number {
     const found = this.#count.get(table, prefix, prefixEnd(prefix) ?? NO_END) as { n: number };
     return found.n;
+  }
+
+  usage(account: string | undefined): readonly AccountUsage[] {
+    this.#usage ??= this.#db.prepare(usageSql('ledger'));
+    const [$1, $2] = accountRange(account);
+    const found: readonly object[] = this.#usage.all({ $1, $2 });
+    return found as readonly AccountUsage[];
+  }
+
+  /** Returns the size of the file's unused pages. */
+  reusableBytes(): number {
+    const pragma = (name: string) => Number(this.#db.prepare(`PRAGMA ${name}`).get()?.[name]);
+    return pragma('freelist_count') * pragma('page_size');
   }
 
   meta(name: 'position' | 'pruned'): string {

@@ -90,6 +90,10 @@ export class Service {
         return this.#reads.scan(request.table, request.prefix, request.options);
       case 'count':
         return this.#reads.count(request.table, request.prefix);
+      case 'usage':
+        return this.#reads.usage(request.account);
+      case 'reusableBytes':
+        return this.#reads.reusableBytes();
       case 'changes':
         return this.#reads.changes(request.position, request.limit);
       case 'position':
@@ -98,6 +102,8 @@ export class Service {
         return this.#cuts.open(request.seq);
       case 'readCut':
         return this.#cuts.next(request.cut, request.since);
+      case 'readLedger':
+        return this.#cuts.ledger(request.cut);
       case 'closeCut':
         return this.#cuts.close(request.cut);
       case 'batchIds':

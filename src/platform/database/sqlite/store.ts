@@ -79,6 +79,15 @@ export class SqliteStore implements Store {
     return this.#channel.call('count', { table, prefix });
   }
 
+  usage(account?: string) {
+    return this.#channel.call('usage', { account });
+  }
+
+  /** Returns the space of deleted rows, which stays in the file until new rows take it. */
+  reusableBytes() {
+    return this.#channel.call('reusableBytes', {});
+  }
+
   async commit(change: StoreChange) {
     checkChange(change);
     return this.#channel.call('commit', { change: detached(change) });
@@ -118,6 +127,7 @@ export class SqliteStore implements Store {
     return {
       ...facts,
       next: (since) => this.#channel.call('readCut', { cut, since }),
+      ledger: () => this.#channel.call('readLedger', { cut }),
       close: () => this.#channel.call('closeCut', { cut }),
     };
   }

@@ -4,9 +4,11 @@
  */
 
 import type { DatabaseSync } from 'node:sqlite';
+import { AMOUNTS, EntrySums } from '../charges.ts';
 import {
   expectedStates,
   isInState,
+  type LedgerEntry,
   type Row,
   type RowRef,
   type StoreChange,
@@ -22,7 +24,7 @@ export type Outcome = { readonly value: unknown } | { readonly error: unknown };
 /** The change feed is pruned once in this many commits. */
 const PRUNE_EVERY = 1000;
 
-/** Updates the rows, the batches and the change feed in the same transaction. */
+/** Updates the rows, the batches, the ledger and the change feed in the same transaction. */
 export class Writes {
   readonly #db: DatabaseSync;
   readonly #reads: Reads;
@@ -49,6 +51,16 @@ export class Writes {
       meta: prepare('UPDATE meta SET value = ? WHERE name = ?'),
       prune: prepare('DELETE FROM change WHERE position <= ?'),
       batch: prepare('INSERT INTO log_batch (id, data, mac) VALUES (?, ?, ?)'),
+      charge: prepare(
+        `INSERT INTO ledger VALUES (?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO UPDATE SET
+           row_count = row_count + excluded.row_count, row_bytes = row_bytes + excluded.row_bytes,
+           content_bytes = content_bytes + excluded.content_bytes,
+           provisioned_bytes = provisioned_bytes + excluded.provisioned_bytes, processes = processes + excluded.processes`,
+      ),
+      dropEmpty: prepare(
+        `DELETE FROM ledger WHERE (account, bucket, tbl) = (?, ?, ?)
+           AND (row_count, row_bytes, content_bytes, provisioned_bytes, processes) = (0, 0, 0, 0, 0)`,
+      ),
       drop: prepare('DELETE FROM log_batch WHERE id = ?'),
     };
   }
@@ -71,15 +83,17 @@ export class Writes {
     this.#statements.begin.run();
     const before = Number(this.#reads.meta('position'));
     this.#position = before;
+    const sums = new EntrySums();
     const outcomes = group.map((write) =>
-      write.op === 'commit' ? this.#commit(write.change) : this.#drop(write.ids),
+      write.op === 'commit' ? this.#commit(write.change, sums) : this.#drop(write.ids),
     );
+    for (const entry of sums.entries) this.#charge(entry);
     if (this.#position !== before) this.#advance(before);
     this.#statements.commit.run();
     return outcomes;
   }
 
-  #commit(change: StoreChange): Outcome {
+  #commit(change: StoreChange, sums: EntrySums): Outcome {
     const conflict = this.#conflict(change);
     if (conflict) return { error: conflict };
     this.#position += 1;
@@ -97,9 +111,15 @@ export class Writes {
       this.#statements.change.run(this.#position, n++, table, id, 0);
     for (const { table, id, mac, replaces } of change.newMacs ?? [])
       this.#statements.newMac.run(mac, table, id, replaces);
+    for (const entry of change.entries ?? []) sums.add(entry);
     const { batch } = change;
     if (batch) this.#statements.batch.run(batch.id ?? null, batch.data, batch.mac);
     return { value: { position: String(this.#position) } };
+  }
+
+  #charge({ account, bucket, table, ...amounts }: LedgerEntry): void {
+    this.#statements.charge.run(account, bucket, table, ...AMOUNTS.map((name) => amounts[name]));
+    if (amounts.rowCount < 0) this.#statements.dropEmpty.run(account, bucket, table);
   }
 
   #conflict(change: StoreChange): StoreError | undefined {

@@ -60,6 +60,7 @@ export const actionTable = defineTable<ApprovedAction>({
   onReset: 'keep',
   token: 'none',
   files: 'none',
+  charges: 'none',
 });
 
 export const REQUEST_DAYS = 7;

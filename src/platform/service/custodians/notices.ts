@@ -38,6 +38,7 @@ export const orderRecords = {
   onReset: 'keep',
   token: 'none',
   files: 'none',
+  charges: 'none',
 } as const;
 
 /** Ids are `<account>/<order>`. */

@@ -2,6 +2,7 @@
 
 import { isAgeRecipient } from '../../../core/age.ts';
 import { validationError } from '../../../core/errors.ts';
+import { toAccountOfId } from '../../database/charges.ts';
 import { defineTable } from '../../database/table.ts';
 
 export interface RootRecipient {
@@ -20,6 +21,7 @@ export const recipientTable = defineTable<RootRecipient>({
   onReset: 'clear',
   token: 'none',
   files: 'none',
+  charges: toAccountOfId,
 });
 
 /** Returns the record as it applies at `time`: an announcement that is due has become the recipient. */

@@ -67,6 +67,7 @@ export const rulesTable = defineTable<RulesRecord>({
   onReset: 'keep',
   token: 'none',
   files: 'none',
+  charges: 'none',
 });
 export const RULES_ROW = 'current';
 

@@ -172,7 +172,7 @@ export class Reconciler {
     // The new row may require another step.
     if (progress !== undefined || (await eraseLostHsm(stored, this.#parts))) this.reconcile(stored.id);
     await this.#recordNewExports(cluster);
-    await this.#auditHeads.record(cluster, this.#parts);
+    await this.#auditHeads.record(stored, this.#parts);
   }
 
   /** This does not depend on a commit, so that a full disk cannot hide tampering. */

@@ -10,7 +10,6 @@ import {
   GIB,
   newId,
   newImage,
-  reserveStorage,
   resolveKey,
   rowId,
   type SnapshotRecord,
@@ -91,7 +90,6 @@ async function create(
     throw invalid('INVALID_VOLUME_SIZE', `VolumeSize must be from ${min} to ${MAX_IMAGE_SIZE / GIB} GiB.`);
   const [tags, description] = [validTags(input.Tags), validText('The description', Description, 255)];
   const keyArn = await keyArnOf(input, call, parent?.value, ec2);
-  using _ = await reserveStorage(ec2, call, size);
   await using undo = new Undo(ec2, call);
   const { image, change } = await newImage(ec2, call, undo, {
     id,

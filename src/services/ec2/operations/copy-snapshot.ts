@@ -10,7 +10,6 @@ import { newImage } from '../new-image.ts';
 import { findSnapshot, newId, rowId, snapshotResource } from '../resources.ts';
 import { specifiedTags, validText } from '../rules/tags.ts';
 import { snapshotTarget, withTagging } from '../rules/targets.ts';
-import { reserveStorage } from '../storage-limit.ts';
 import { snapshotTable } from '../tables.ts';
 
 const audit = [
@@ -31,7 +30,6 @@ export const copySnapshot = operation('CopySnapshot', {
   async run({ Description = '' }, call, { id, tags, source, keyId }, ec2) {
     const description = validText('The description', Description, 255);
     const keyArn = keyId && (await resolveKey(ec2, call, keyId));
-    using _ = await reserveStorage(ec2, call, source.value.size);
     await using undo = new Undo(ec2, call);
     const { image, change } = await newImage(ec2, call, undo, {
       id,

@@ -10,7 +10,6 @@ import { findVolume, newId, rowId, volumeResource } from '../resources.ts';
 import { snapshotOf } from '../responses.ts';
 import { specifiedTags, validText } from '../rules/tags.ts';
 import { snapshotTarget, volumeTarget, withTagging } from '../rules/targets.ts';
-import { reserveStorage } from '../storage-limit.ts';
 import { GIB, type SnapshotRecord, snapshotTable, volumeTable } from '../tables.ts';
 
 /** EC2 API reference, "CreateSnapshot". The snapshot has every write that was acknowledged before the call. */
@@ -25,7 +24,6 @@ export const createSnapshot = operation('CreateSnapshot', {
     const description = validText('The description', Description, 255);
     requireReady(volume.value);
     await requireQuota(ec2, call, id);
-    using _ = await reserveStorage(ec2, call, volume.value.size);
     await using undo = new Undo(ec2, call);
     await undo.addImages(id);
     await cloneImage(ec2, volume, { id, frozen: true, size: undefined });

@@ -14,7 +14,6 @@ import { specifiedTags } from '../rules/tags.ts';
 import { snapshotTarget, volumeTarget, withTagging } from '../rules/targets.ts';
 import { performanceOf, requireValidVolume } from '../rules/volume-types.ts';
 import { zoneIdOf, zonesOf } from '../rules/zones.ts';
-import { reserveStorage } from '../storage-limit.ts';
 import { volumeTable } from '../tables.ts';
 
 const members = [
@@ -48,7 +47,6 @@ export const createVolume = operation('CreateVolume', {
     if (source && size < source.value.size)
       throw invalidValue(`The volume must be at least as large as its snapshot, ${source.value.size} GiB.`);
     requireValidVolume(input, size, performance);
-    using _ = await reserveStorage(ec2, call, size);
     await using undo = new Undo(ec2, call);
     const { image, change } = await newImage(ec2, call, undo, {
       ...planned,

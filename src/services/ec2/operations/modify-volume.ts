@@ -5,7 +5,6 @@ import { requireReady } from '../new-image.ts';
 import { modificationsOf } from '../responses.ts';
 import { attributeKeys, eachValueOf, type Keys, onVolume, sizeKeys } from '../rules/targets.ts';
 import { performanceOf, requireValidVolume } from '../rules/volume-types.ts';
-import { reserveStorage } from '../storage-limit.ts';
 import { type VolumeRecord, volumeTable } from '../tables.ts';
 
 const members = ['VolumeId', 'Size', 'VolumeType', 'Iops', 'Throughput', 'MultiAttachEnabled'] as const;
@@ -24,7 +23,6 @@ export const modifyVolume = operation('ModifyVolume', {
     requireValidVolume(input, size, performance);
     const modification = { size: before.size, performance: before.performance, started: call.time };
     const volume = { ...before, size, performance, modification };
-    using _ = await reserveStorage(ec2, call, size - before.size);
     await ec2.attachments.commitAndSettle(call, volume, volumeTable.update(found, volume));
     return { VolumeModification: modificationsOf(volume)[0] };
   },

@@ -1,5 +1,6 @@
 /** Keeps uploads from filling the disk, which database and journal need for every call, even to delete an object. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Reservation } from '../../../platform/api/ledger.ts';
 import { type FreeSpace, spaceForContent } from '../../../platform/files/disk-space.ts';
 
 const MIB = 1024 * 1024;
@@ -115,9 +116,3 @@ const waitBriefly = (work: Promise<void>): Promise<void> =>
 
 const reserveReached = (): Error =>
   Object.assign(new Error('the rest of the disk is reserved for database and journal'), { code: 'full' });
-
-/** The space that one upload holds. It grows as the body arrives, so a stalled client holds only what it has sent. */
-export interface Reservation extends Disposable {
-  /** Adds bytes that have arrived. The caller MUST await a returned promise, which rejects if they do not fit. */
-  grow(bytes: number): Promise<void> | undefined;
-}

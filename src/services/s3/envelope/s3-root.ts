@@ -4,6 +4,7 @@ import { canonicalContext, type EncryptionContext } from '../../../core/encrypti
 import { type AccountId, assertDefined, newKeyId, PARTITION, parseAccountId } from '../../../core/ids.ts';
 import { type Binding, encodeBinding } from '../../../engine/protocol/binding.ts';
 import type { Engine } from '../../../engine/protocol/messages.ts';
+import { toAccountOfId } from '../../../platform/database/charges.ts';
 import { ignoreConflict } from '../../../platform/database/conflict.ts';
 import type { Rows, RowsChange, Stored } from '../../../platform/database/rows-contract.ts';
 import { defineTable } from '../../../platform/database/table.ts';
@@ -28,6 +29,7 @@ export const s3RootTable = defineTable<S3Root>({
   onReset: 'keep',
   token: { binding: ({ id, value }) => s3RootBinding(id, value) },
   files: 'none',
+  charges: toAccountOfId,
 });
 
 /** Returns the binding of the root's token. One root serves all Regions. */

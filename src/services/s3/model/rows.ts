@@ -1,7 +1,7 @@
 /** The rows of buckets and objects (docs/formats/stored-object.md, "Row"). */
 
 import type { AccountId, Region } from '../../../core/ids.ts';
-import type { Rows, Stored } from '../../../platform/database/rows-contract.ts';
+import type { Charges, Rows, Stored } from '../../../platform/database/rows-contract.ts';
 import { defineIndex, defineTable, type FileRef, indexSource } from '../../../platform/database/table.ts';
 import type { ObjectBinding } from '../envelope/binding.ts';
 import { TAG_SIZE } from '../envelope/gcm.ts';
@@ -84,6 +84,7 @@ export const bucketTable = defineTable<BucketRow>({
   onReset: 'clear',
   token: 'none',
   files: 'none',
+  charges: { of: ({ id, value: { account } }) => ({ account, bucket: id }) },
 });
 
 export interface ObjectParts {
@@ -153,6 +154,14 @@ export interface CopiedFrom extends Partial<Pick<ObjectRow, 'earlier'>> {
 export const attributesOf = ({ headId, generation, lock }: ObjectRow): string =>
   [headId ?? generation, lock?.hold, lock?.retention?.mode, lock?.retention?.until].join();
 
+/** Charges a row whose id begins with a bucket's name, and the content of its `size`, to the owner of that bucket. */
+export const toBucketOfId: Charges<object> = {
+  of: ({ id, value }) => ({
+    bucket: id.slice(0, id.indexOf('/')),
+    contentBytes: 'size' in value ? Number(value.size) : 0,
+  }),
+};
+
 /** The current version of each object: `<bucket>/<key>`. */
 export const objectTable = defineTable<ObjectRow>({
   name: 'object',
@@ -163,6 +172,7 @@ export const objectTable = defineTable<ObjectRow>({
   onReset: 'clear',
   token: 'none',
   files: { of: (row) => [contentFile(row)] },
+  charges: toBucketOfId,
 });
 
 export type StoredBucket = Stored<BucketRow>;
@@ -183,6 +193,7 @@ export const bucketsByAccount = defineIndex<Pick<BucketRow, 'region' | 'created'
   onReset: 'clear',
   token: 'none',
   files: 'none',
+  charges: 'none',
 });
 
 export const bucketByAccountRowId = (account: AccountId, bucket: string): string => `${account}/${bucket}`;

@@ -5,6 +5,7 @@ import type { Clock } from '../../../core/clock.ts';
 import type { ServiceError } from '../../../core/errors.ts';
 import type { Region } from '../../../core/ids.ts';
 import type { LruCache } from '../../../core/lru-cache.ts';
+import type { Ledger } from '../../../platform/api/ledger.ts';
 import type { Authorizer } from '../../../platform/auth/authorizer.ts';
 import type { Rows, RowsChange } from '../../../platform/database/rows-contract.ts';
 import type { DiskReserve } from '../content/disk-reserve.ts';
@@ -17,7 +18,6 @@ import type { ObjectName } from './names.ts';
 import type { ObjectReads } from './object-reads.ts';
 import type { StoredBucket } from './rows.ts';
 import type { StorageReclaimer } from './storage/storage-reclaimer.ts';
-import type { StorageLimits } from './storage/usage.ts';
 import type { Tags } from './tags.ts';
 
 export interface CustomerKey {
@@ -49,7 +49,7 @@ export interface S3 {
   /** Recently read part lists, by bucket, key and generation. */
   readonly partLists: LruCache<PartList>;
   readonly reclaimer: StorageReclaimer;
-  readonly limits: StorageLimits;
+  readonly ledger: Pick<Ledger, 'reserve'>;
   /** Present if other nodes write too. It brings the cache of rows up to date. */
   readonly catchUp?: (() => Promise<unknown>) | undefined;
   /** Present in the copy that one call receives. */

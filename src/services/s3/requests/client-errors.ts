@@ -4,12 +4,13 @@
  */
 
 import type { ServiceError } from '../../../core/errors.ts';
+import { QuotaError } from '../../../platform/api/limits.ts';
 import { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
 import { BucketError } from '../../../platform/bucket/errors.ts';
 import { isDiskFull } from '../../../platform/files/disk-space.ts';
 import { AlteredObject, MissingObject } from '../envelope/object-errors.ts';
 
-/** Maps damaged or missing content to status 422, a failing bucket to 503 and a full disk to 507. */
+/** Maps damaged or missing content to status 422, a failing bucket to 503, a full disk to 507 and an account's limit to 403. */
 export function clientErrorOf(error: ServiceError): ServiceError {
   const { cause } = error;
   if (cause instanceof AlteredObject)
@@ -37,5 +38,6 @@ export function clientErrorOf(error: ServiceError): ServiceError {
       'InsufficientStorage',
       'The disk of the server is full. Delete objects or ask the operator to free disk space, then retry.',
     );
+  if (cause instanceof QuotaError) return new RestXmlError(403, error.code, error.message);
   return error;
 }

@@ -26,6 +26,7 @@ const MAX_MESSAGE = 511;
 const AUTHENTICATION_FAILED = 'AuthenticationFailedException';
 const NOT_POST = 'MethodNotAllowed';
 const errors = {
+  quota: 'InternalException',
   internal: 'InternalException',
   unavailable: 'DependencyTimeoutException',
   unsupported: (what: string) =>

@@ -33,6 +33,7 @@ export const unusedContentTable = defineTable<UnusedContent>({
   onReset: 'keep',
   token: 'none',
   files: 'none',
+  charges: 'none',
 });
 
 /** Uploads and downloads in progress, on any node, have this long to finish. */

@@ -29,6 +29,7 @@ export const claimTable = defineTable<PrefixClaim>({
   onReset: 'keep',
   token: 'none',
   files: 'none',
+  charges: 'none',
 });
 
 /** The stores that have ever had this server's content, by endpoint. `since` is in milliseconds since the epoch. */
@@ -41,6 +42,7 @@ export const contentProviderTable = defineTable<{ readonly since: number }>({
   onReset: 'keep',
   token: 'none',
   files: 'none',
+  charges: 'none',
 });
 
 const CLAIM = 'claim';

@@ -10,6 +10,7 @@ import { anonymous } from '../../../../platform/auth/anonymous.ts';
 import { compileActions } from '../../../../platform/auth/policy/compile.ts';
 import { compiledSize } from '../../../../platform/auth/policy/compiled-size.ts';
 import { type Condition, parsePolicy, type Statement } from '../../../../platform/auth/policy/document.ts';
+import { toAccountOfId } from '../../../../platform/database/charges.ts';
 import type { Rows } from '../../../../platform/database/rows-contract.ts';
 import { defineTable } from '../../../../platform/database/table.ts';
 import { type BucketRow, blockSettings, type PublicAccessBlock } from '../rows.ts';
@@ -64,6 +65,7 @@ export const accountBlockTable = defineTable<AccountBlock>({
   onReset: 'clear',
   token: 'none',
   files: 'none',
+  charges: toAccountOfId,
 });
 
 /** Commits the settings of the caller's account; null deletes them. */

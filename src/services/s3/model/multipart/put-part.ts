@@ -1,6 +1,7 @@
 /** Encrypts and stores one part of an upload, for UploadPart and UploadPartCopy. */
 
 import { assertDefined } from '../../../../core/ids.ts';
+import { QuotaError } from '../../../../platform/api/limits.ts';
 import { RestXmlError } from '../../../../platform/api/rest-xml/error.ts';
 import { isConflict, retryConflicts } from '../../../../platform/database/conflict.ts';
 import { joinChanges } from '../../../../platform/database/table.ts';
@@ -55,11 +56,14 @@ export async function putPart(
     modified: call.time,
     size: manifest.size,
   };
+  // The commit charges the same bytes.
+  reservation[Symbol.dispose]();
   try {
     await replacePart(value, upload, number, { name, key }, call, s3);
   } catch (error) {
     // After any other error the commit may have succeeded, so the file is left to the sweep at the next start.
-    if (error instanceof RestXmlError || isConflict(error)) s3.content.remove([generation]);
+    if (error instanceof RestXmlError || error instanceof QuotaError || isConflict(error))
+      s3.content.remove([generation]);
     throw error;
   }
   return withChecksum(asked?.algorithm ?? checks.checksum?.algorithm);
@@ -85,6 +89,5 @@ async function replacePart(
     await call.commit(joinChanges(uploadTable.expect(open), partTable.upsert(id, stored, value), content));
     return stored;
   });
-  s3.limits.changed(target.name, value.size - (old?.value.size ?? 0));
   if (old !== undefined) s3.content.remove([old.value.generation]);
 }

@@ -4,7 +4,7 @@ import type { Stored } from '../../../../platform/database/rows-contract.ts';
 import { defineTable } from '../../../../platform/database/table.ts';
 import type { Algorithm } from '../../content/digests.ts';
 import type { Wrap } from '../../envelope/object-keys.ts';
-import { type CopiedFrom, contentFile, type ObjectLock } from '../rows.ts';
+import { type CopiedFrom, contentFile, type ObjectLock, toBucketOfId } from '../rows.ts';
 
 export interface UploadChecksum {
   readonly algorithm: Algorithm;
@@ -36,6 +36,7 @@ export const uploadTable = defineTable<UploadRow>({
   onReset: 'clear',
   token: 'none',
   files: 'none',
+  charges: toBucketOfId,
 });
 
 export type StoredUpload = Stored<UploadRow>;
@@ -59,6 +60,7 @@ export const partTable = defineTable<PartRow>({
   onReset: 'clear',
   token: 'none',
   files: { of: (row) => [contentFile(row)] },
+  charges: toBucketOfId,
 });
 
 export type StoredPart = Stored<PartRow>;

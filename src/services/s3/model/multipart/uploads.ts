@@ -12,7 +12,6 @@ import { invalidArgument, noSuchUpload } from '../../errors.ts';
 import { checkCustomerKeysAllowed } from '../customer-key.ts';
 import { bindingOf, type StoredBucket } from '../rows.ts';
 import type { S3, S3Call, S3Target } from '../s3.ts';
-import type { StorageLimits } from '../storage/usage.ts';
 import { bucketKeyOf, openKey } from '../stored-object.ts';
 import { partTable, type StoredPart, type StoredUpload, uploadTable } from './upload-rows.ts';
 
@@ -158,11 +157,10 @@ const PAGE = 500;
 export interface DropParts {
   readonly rows: Rows;
   readonly content: Pick<ContentStore, 'release' | 'remove'>;
-  readonly limits?: StorageLimits;
 }
 
 /** Deletes the parts that remain of a completed or aborted upload. Completion has deleted the rows of those it used. */
-export async function dropParts(upload: string, { rows, content, limits }: DropParts): Promise<void> {
+export async function dropParts(upload: string, { rows, content }: DropParts): Promise<void> {
   const dropPage = async (): Promise<number> => {
     const page = await rows.scan(partTable, `${upload}/`, { limit: PAGE });
     if (page.length === 0) return 0;
@@ -170,8 +168,6 @@ export async function dropParts(upload: string, { rows, content, limits }: DropP
     // The rows go first, so that no backup names a removed file.
     await rows.commit(joinChanges(page.map(partTable.delete), content.release(gone)));
     content.remove(gone);
-    const bytes = page.reduce((sum, { value }) => sum + value.size, 0);
-    limits?.changed(upload.slice(0, upload.indexOf('/')), -bytes);
     return page.length;
   };
   // The startup sweep may be deleting the same rows.

@@ -7,12 +7,18 @@ import { retry } from '../../../../core/retry.ts';
 import { EngineError } from '../../../../engine/protocol/messages.ts';
 import { BucketError } from '../../../../platform/bucket/errors.ts';
 import { scanAll } from '../../../../platform/database/scan-all.ts';
-import { bucketTable, getBucket } from '../rows.ts';
+import { getBucket } from '../rows.ts';
 import type { S3 } from '../s3.ts';
 import { checkContent } from './check-content.ts';
 import type { NamedContent } from './content-rows.ts';
 import { isStillReferenced, nameOf } from './sweep.ts';
-import { measureBucket, type Usage } from './usage.ts';
+import { contentTables, isObject } from '../versions/version-rows.ts';
+
+interface Usage {
+  readonly objects: number;
+  /** The size of their contents before encryption. */
+  readonly bytes: number;
+}
 
 export interface Problem {
   /** `<bucket>/<key>`, and its version. */
@@ -83,11 +89,11 @@ export class StorageCheck {
 
   async #run(state: Mutable<CheckState>, call: Pick<Call, 'caller' | 'region'>): Promise<void> {
     const { rows, reclaimer } = this.#s3;
-    for await (const { id } of scanAll(rows, bucketTable, '')) {
-      reclaimer.checkOpen();
-      const { current, older } = await measureBucket(rows, id);
-      state.total = plus(state.total, plus(current, older));
-    }
+    for (const table of contentTables)
+      for await (const row of scanAll(rows, table, '')) {
+        reclaimer.checkOpen();
+        if (isObject(row)) state.total = plus(state.total, { objects: 1, bytes: row.value.size });
+      }
     // Skip newer objects, or the check might never catch up with steady writes.
     for await (const content of reclaimer.content.all())
       if (content.value.modified <= state.started) await this.#check(content, state, call);

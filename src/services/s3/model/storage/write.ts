@@ -1,5 +1,6 @@
 /** Receives a body, encrypts it and writes it to disk. The content is not visible until a row refers to it. */
 import { assertDefined } from '../../../../core/ids.ts';
+import type { Reservation } from '../../../../platform/api/ledger.ts';
 import { incompleteBody } from '../../../../platform/api/rest-xml/error.ts';
 import type { Payload } from '../../../../platform/api/rest-xml/payload.ts';
 import {
@@ -8,7 +9,6 @@ import {
   createBodyDigester,
   DEFAULT_ALGORITHM,
 } from '../../content/digests.ts';
-import type { Reservation } from '../../content/disk-reserve.ts';
 import type { Packed } from '../../content/packs.ts';
 import type { ContentWriter } from '../../content/store.ts';
 import type { ObjectBinding } from '../../envelope/binding.ts';
@@ -98,8 +98,8 @@ export async function writeObject(
 export const reserveSpace = async (
   bucket: StoredBucket,
   length: number,
-  { limits, disk }: S3,
-): Promise<Reservation> => disk.reserve(length, await limits.reserve(bucket, length));
+  { ledger, disk }: S3,
+): Promise<Reservation> => disk.reserve(length, await ledger.reserve(bucket.value.account, length));
 
 /** Generates an object key and starts wrapping it. The caller erases the key, but not before `wrap` has settled. */
 export function createObjectKey(

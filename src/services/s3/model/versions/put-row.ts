@@ -1,5 +1,6 @@
 /** Commits the row that makes written content the current version of its key. */
 
+import { QuotaError } from '../../../../platform/api/limits.ts';
 import { RestXmlError } from '../../../../platform/api/rest-xml/error.ts';
 import { isConflict, retryConflicts } from '../../../../platform/database/conflict.ts';
 import { joinChanges } from '../../../../platform/database/table.ts';
@@ -69,7 +70,12 @@ export async function putRow(
   } catch (error) {
     // Remove a file only if the commit certainly failed; otherwise leave it to the sweep at the next start. Packed
     // content is always safe to discard, because compaction checks the rows first.
-    if (written.packed !== undefined || error instanceof RestXmlError || isConflict(error))
+    if (
+      written.packed !== undefined ||
+      error instanceof RestXmlError ||
+      error instanceof QuotaError ||
+      isConflict(error)
+    )
       discard(written, s3);
     if (isDiskFull(error)) void s3.reclaimer.freeDiskSpace();
     throw error;
@@ -153,9 +159,9 @@ async function replaceRow(
   const more = packed
     ? { ...uploadRemoval, after: packed.durable }
     : joinChanges(uploadRemoval, await s3.content.adopt(generation));
+  // The commit charges the same bytes.
+  written.reserved?.[Symbol.dispose]();
   await commitVersions([versions], more, bucket, call, s3);
-  // The parts of a multipart object were counted when they were uploaded.
-  if (multipart === undefined) s3.limits.changed(name, value.size);
   return value;
 }
 

@@ -239,7 +239,6 @@ export async function commitVersions(
   );
   s3.reclaimer.content.recordMoves(changes.flatMap(({ moved }) => moved));
   await call.commit({ ...all, ...(more.after && { after: more.after }) });
-  s3.limits.changed(bucket.id, -gone.reduce((sum, { value }) => sum + value.size, 0));
   s3.reclaimer.reclaim(contents);
 }
 

@@ -6,7 +6,7 @@
 import { takeRandom } from '../../../../core/random-pool.ts';
 import type { Stored } from '../../../../platform/database/rows-contract.ts';
 import { defineTable, type Table } from '../../../../platform/database/table.ts';
-import { contentFile, type ObjectRow, objectTable } from '../rows.ts';
+import { contentFile, type ObjectRow, objectTable, toBucketOfId } from '../rows.ts';
 
 /** A delete marker, which hides an object but keeps its older versions. */
 export interface MarkerRow {
@@ -28,6 +28,7 @@ export const versionTable = defineTable<VersionRow>({
   onReset: 'clear',
   token: 'none',
   files: { of: (row) => (isMarker(row) ? [] : [contentFile(row)]) },
+  charges: toBucketOfId,
 });
 export type StoredVersion = Stored<VersionRow>;
 /** Tables whose rows refer to object content. Current objects MUST come first (`ContentRows`). */

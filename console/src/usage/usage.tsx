@@ -1,0 +1,31 @@
+/** What the account holds in all Regions, and its limits. */
+import { lockholm } from '../api/lockholm.ts';
+import { useCall } from '../api/queries.ts';
+import { Details } from '../components/details.tsx';
+import { Loaded } from '../components/loaded.tsx';
+import { Page } from '../components/page.tsx';
+import { sizeInWords } from '../components/size.ts';
+
+export default function UsagePage() {
+  return (
+    <Page title="Usage">
+      <Loaded query={useCall(lockholm, 'GetAccountUsage', {})}>
+        {({ Limit, HasDefaultShare, Hsms, HsmLimit, ...sizes }) => (
+          <Details
+            title="All Regions"
+            description="At a limit you can still use, read, revoke and delete what you have. The operator sets the limits."
+            items={{
+              'Keys, policies and other records': sizeInWords(sizes.RowBytes),
+              'Objects and HSM files': sizeInWords(sizes.ContentBytes),
+              'Volumes and snapshots': sizeInWords(sizes.VolumeBytes),
+              Total: sizeInWords(sizes.Bytes),
+              'Storage limit':
+                Limit === undefined ? (HasDefaultShare ? 'A share of the free space' : 'None') : sizeInWords(Limit),
+              HSMs: HsmLimit === undefined ? String(Hsms) : `${Hsms} of ${HsmLimit}`,
+            }}
+          />
+        )}
+      </Loaded>
+    </Page>
+  );
+}

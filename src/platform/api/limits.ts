@@ -1,0 +1,85 @@
+/** Decides whether an account may grow: docs/decisions/ledger.md. */
+
+import type { AtLimit } from '../../core/call.ts';
+import { CodedError } from '../../core/errors.ts';
+import type { Account } from '../auth/accounts.ts';
+import { bytesOf } from '../database/charges.ts';
+import type { Amounts } from '../database/contract.ts';
+import type { PipelineCall } from './call.ts';
+
+/** `limit`: the account has reached one of its limits. `full`: only the reserve of the disk is left. */
+export class QuotaError extends CodedError<'limit' | 'full'> {
+  override readonly name = 'QuotaError';
+}
+
+/** By default, one of several accounts may hold this many times the space that is still free. */
+const SHARE_RATIO = 8;
+/** The default limit on the HSMs of one of several accounts: AWS's quota for two Regions. */
+const DEFAULT_PROCESSES = 12;
+
+export interface Standing {
+  readonly account: Pick<Account, 'storageLimit' | 'hsmLimit'> | undefined;
+  readonly used: Amounts;
+  /** The bytes of uploads in progress. */
+  readonly reserved: number;
+  /** The bytes that are free for tenants. */
+  readonly room: number;
+  readonly hasContentOnDisk: boolean;
+  /** Whether the server has no other account. */
+  readonly isAlone: boolean;
+}
+
+export interface Limits {
+  /** Infinity means no limit. `share` is the default of several accounts, which depends on the free space. */
+  readonly bytes: number | 'share';
+  readonly processes: number;
+}
+
+/** Returns the limits that the operator has set, or else the defaults. */
+export function limitsOf({ account, isAlone }: Pick<Standing, 'account' | 'isAlone'>): Limits {
+  const { storageLimit = isAlone ? null : 'share', hsmLimit = isAlone ? null : DEFAULT_PROCESSES } =
+    account ?? {};
+  return { bytes: storageLimit ?? Number.POSITIVE_INFINITY, processes: hsmLimit ?? Number.POSITIVE_INFINITY };
+}
+
+const ADVICE = 'Delete what it no longer needs, or ask the operator to raise the limit.';
+
+/** Returns why an account may not grow, or undefined if it may. `needed` is the room that the change's rows need. */
+export function refusalOf(
+  standing: Standing,
+  growth: Amounts,
+  needed: number,
+): readonly [code: QuotaError['code'], message: string] | undefined {
+  const { used, reserved, room, hasContentOnDisk } = standing;
+  const { bytes, processes } = limitsOf(standing);
+  if (growth.processes > 0 && used.processes + growth.processes > processes)
+    return ['limit', `The account has reached its limit of ${processes} HSMs in all Regions. ${ADVICE}`];
+  if (bytes !== 'share' && bytesOf(growth) > 0 && bytesOf(used) + reserved + bytesOf(growth) > bytes)
+    return ['limit', `The request would exceed the account's storage limit of ${bytes} bytes. ${ADVICE}`];
+  if (needed > room)
+    return [
+      'full',
+      'The storage of the server is full. Delete what is no longer needed, or ask the operator for space.',
+    ];
+  if (bytes !== 'share') return undefined;
+  const held = used.rowBytes + (hasContentOnDisk ? used.contentBytes + reserved : 0);
+  const more = growth.rowBytes + (hasContentOnDisk ? growth.contentBytes : 0);
+  // If the request does not even fit on the disk, that is the better reason, and the upload's own check gives it.
+  if (more > 0 && more <= room && held + more > SHARE_RATIO * (room - more))
+    return [
+      'limit',
+      `The request would exceed the account's default storage limit, ${SHARE_RATIO} times the server's free space. ${ADVICE}`,
+    ];
+  return undefined;
+}
+
+/** These operations remove something. The few bytes that they may add are bounded by what there is to remove. */
+const REMOVAL = /^(?:Abort|Delete|Detach|Disable|Disconnect|Remove|Reset|Retire|Revoke|Untag)/;
+
+/** Returns how a call is treated if it adds to an account that is at a limit. */
+export function atLimitOf({ bound, operation, caller, isInternal }: PipelineCall): AtLimit {
+  if (caller.type === 'Operator') return 'allowed';
+  const declared = bound.service.atLimit?.[operation] ?? (REMOVAL.test(operation) ? 'allowed' : 'refused');
+  if (declared !== 'internal') return declared;
+  return isInternal ? 'allowed' : 'refused';
+}

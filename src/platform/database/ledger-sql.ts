@@ -1,0 +1,21 @@
+/** The queries of the ledger, which SQLite and PostgreSQL share. Each takes the name of the table. */
+
+export const allEntriesSql = (ledger: string): string => `
+  SELECT account, bucket, tbl AS "table", row_count AS "rowCount", row_bytes AS "rowBytes",
+    content_bytes AS "contentBytes", provisioned_bytes AS "provisionedBytes", processes
+  FROM ${ledger} ORDER BY account, bucket, tbl`;
+
+/** Sums the entries of the accounts from $1 to $2, and those of their buckets. */
+export const usageSql = (ledger: string): string => `
+  SELECT payer AS account, sum(row_count) AS "rowCount", sum(row_bytes) AS "rowBytes", sum(content_bytes) AS "contentBytes",
+    sum(provisioned_bytes) AS "provisionedBytes", sum(processes) AS processes
+  FROM (
+    SELECT account AS payer, * FROM ${ledger} WHERE account BETWEEN $1 AND $2
+    UNION ALL
+    SELECT own.account, inside.* FROM ${ledger} own CROSS JOIN ${ledger} inside
+    WHERE own.account BETWEEN $1 AND $2 AND own.bucket <> '' AND inside.account = '' AND inside.bucket = own.bucket
+  ) entries GROUP BY payer ORDER BY payer`;
+
+/** Returns the arguments of `usageSql` for one account, or for all. */
+export const accountRange = (account: string | undefined): readonly [first: string, last: string] =>
+  account === undefined ? ['000000000000', '999999999999'] : [account, account];
