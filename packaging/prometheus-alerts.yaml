@@ -349,7 +349,7 @@ groups:
           severity: warning
         annotations:
           summary: A disk has less than 10% and less than 50 GiB free.
-          description: Enlarge the disk before calls fail. `lockholm storage usage` shows the space that S3 uses. The journal
+          description: Enlarge the disk before calls fail. `lockholm storage usage` shows what each account holds. The journal
             grows without limit unless `journal-retention-days` is set. On nodes, raise `store-size` with the disk, and
             run `lockholm reload`.
       - alert: LockholmStoreSizeUnknown
@@ -360,6 +360,7 @@ groups:
         annotations:
           summary: The room in PostgreSQL is not known, so one account can fill it without a warning.
           description: Set `store-size` on every node to the size of the database's disk, less the room for its write-ahead log.
+            Nodes measure the disk themselves only if their role has `pg_execute_server_program`.
       - alert: LockholmCertificateRejected
         expr: lockholm_problem{kind="CertificateRejected"} == 1
         for: 5m

@@ -12,7 +12,7 @@ import { CHANGE_SPACE, DISK_FULL, HsmError } from '../hsm/protocol/errors.ts';
 import type { FromHsm, ToHsm } from '../hsm/protocol/ipc.ts';
 import { type HsmState, hsmStates } from '../hsm/protocol/values.ts';
 import { addressMatcher } from '../platform/api/http/trusted-proxies.ts';
-import { DiskSpaceMonitor } from '../platform/files/disk-space.ts';
+import { DiskSpaceMonitor, freeSpace, isReserveLow } from '../platform/files/disk-space.ts';
 import { Backoff, defaultBackoff } from '../platform/processes/backoff.ts';
 import { Child } from '../platform/processes/child.ts';
 import { hsmFlags, startSandboxed } from '../platform/processes/sandbox.ts';
@@ -206,7 +206,8 @@ export class HostedHsm {
   checkHealth(): void {
     // An HSM that is starting is refreshed once it has started.
     if (this.#link === undefined) return;
-    this.refresh().catch((error: unknown) => {
+    const isLow = isReserveLow(freeSpace(this.#parts.data));
+    Promise.all([this.#link.call('setDiskLow', { isLow }), this.refresh()]).catch((error: unknown) => {
       this.#parts.log('hsm-silent', { hsm: this.id, ...errorOrigin(error) });
       this.#child?.kill();
     });

@@ -89,6 +89,7 @@ function hostLink(socket: Socket, machine: HsmStateMachine): HsmLink<typeof toHo
       machine.hasReplica = hasReplica;
       return {};
     },
+    setDiskLow: ({ isLow }) => done(() => machine.audit?.setRationed(isLow)),
     recheckOthers: ({ others }) => done(() => machine.activateIfCaughtUp(others)),
     backup: () => machine.backup(),
     readBackup: (request) => machine.backups.read(request),

@@ -37,7 +37,9 @@ export function ledgerSuite(name: string, open: () => Promise<OpenStore>): void 
       (await rows.get(table, id)) ?? assert.fail(id);
 
     it('follows concurrent commits without a conflict, and ignores those that fail', async () => {
-      await rows.commit(joinChanges(buckets.insert('a', { account: A }), buckets.insert('b', { account: B })));
+      await rows.commit(
+        joinChanges(buckets.insert('a', { account: A }), buckets.insert('b', { account: B })),
+      );
       await Promise.all([1, 2, 3, 4].map((size) => rows.commit(objects.insert(`a/${size}`, { size }))));
       await assert.rejects(rows.commit(objects.insert('a/1', { size: 100 })), isCode('conflict'));
       await rows.commit(objects.update(await read(objects, 'a/2'), { size: 20 }));

@@ -1,16 +1,16 @@
 import assert from 'node:assert/strict';
 import { tmpdir } from 'node:os';
 import { after, test } from 'node:test';
+import { parsePostgresUrl } from '../../src/platform/database/postgres/address.ts';
 import { Database } from '../../src/platform/database/postgres/database.ts';
 import { DatabaseSpace } from '../../src/platform/database/postgres/space.ts';
-import { freeSpace } from '../../src/platform/files/disk-space.ts';
-import { parsePostgresUrl } from '../../src/platform/database/postgres/address.ts';
 import { openPostgresStore } from '../../src/platform/database/postgres/store.ts';
+import { freeSpace } from '../../src/platform/files/disk-space.ts';
 import { sql, startPostgres } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
-import { ledgerSuite } from './ledger-suite.ts';
 import { conditionsSuite } from './conditions-suite.ts';
 import type { OpenStore } from './fixtures.ts';
+import { ledgerSuite } from './ledger-suite.ts';
 import { storeSuite } from './suite.ts';
 
 await requirePrograms('postgres');

@@ -1,5 +1,5 @@
-import { ledgerSuite } from './ledger-suite.ts';
 import { conditionsSuite } from './conditions-suite.ts';
+import { ledgerSuite } from './ledger-suite.ts';
 import { storeSuite } from './suite.ts';
 import { temporaryStore } from './temporary.ts';
 

@@ -147,7 +147,10 @@ test(
     await assert.rejects(site.ec2('ModifyVolume', { VolumeId, Size: 2 }, site.other), /storage limit/);
     await assert.rejects(site.ec2('CreateSnapshot', { VolumeId }, site.other), /storage limit/);
     await site.s3('PUT', '/limited', site.other);
-    assert.equal((await site.s3('PUT', '/limited/a', { ...site.other, body: Buffer.alloc(2 ** 20) })).code, 'QuotaExceeded');
+    assert.equal(
+      (await site.s3('PUT', '/limited/a', { ...site.other, body: Buffer.alloc(2 ** 20) })).code,
+      'QuotaExceeded',
+    );
     await site.ec2('DeleteVolume', { VolumeId }, site.other);
     await create();
   },

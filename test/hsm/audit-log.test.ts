@@ -149,3 +149,15 @@ test('only events of an HSM without keys may be unsigned', () => {
   assert.deepEqual(checkAudit([forged('IDENTITY')]).problem, { at: 4, problem: 'signature' });
   closeSync(fd);
 });
+
+test('on a disk that is nearly full, the log grows by no more than its daily allowance', () => {
+  const log = new AuditLog(opened('').fd);
+  log.signWith(() => Buffer.alloc(64));
+  const login = () => log.write('LOGIN', { details: { padding: 'x'.repeat(600_000) } });
+  log.setRationed(true);
+  assert.deepEqual([login(), login()], [1, 2]);
+  assert.throws(login, { code: 'full' });
+  assert.equal(log.write('STOP'), 3);
+  log.setRationed(false);
+  assert.equal(login(), 4);
+});

@@ -13,6 +13,7 @@ import { Actions } from '../components/details.tsx';
 import { CommandButton } from '../components/dialogs.tsx';
 import { Link } from '../components/link.tsx';
 import { ResourceTable } from '../components/resource-table.tsx';
+import { sizeInWords } from '../components/size.ts';
 import { LoadedCell } from '../components/state.tsx';
 import { timeColumn } from '../components/time.tsx';
 import { EncryptionKey } from './encryption.tsx';

@@ -20,7 +20,11 @@ export default function UsagePage() {
               'Volumes and snapshots': sizeInWords(sizes.VolumeBytes),
               Total: sizeInWords(sizes.Bytes),
               'Storage limit':
-                Limit === undefined ? (HasDefaultShare ? 'A share of the free space' : 'None') : sizeInWords(Limit),
+                Limit === undefined
+                  ? HasDefaultShare
+                    ? 'A share of the free space'
+                    : 'None'
+                  : sizeInWords(Limit),
               HSMs: HsmLimit === undefined ? String(Hsms) : `${Hsms} of ${HsmLimit}`,
             }}
           />

@@ -262,6 +262,19 @@ export interface AccountLaws {
   readonly Laws: readonly string[];
 }
 
+export type GetAccountUsageRequest = Readonly<Record<string, never>>;
+
+export interface AccountUsage {
+  readonly Bytes: number;
+  readonly RowBytes: number;
+  readonly ContentBytes: number;
+  readonly VolumeBytes: number;
+  readonly Limit?: number | undefined;
+  readonly HasDefaultShare: boolean;
+  readonly Hsms: number;
+  readonly HsmLimit?: number | undefined;
+}
+
 export interface GetCheckpointRequest {
   readonly Nonce?: string | undefined;
   readonly Fresh?: boolean | undefined;
@@ -880,6 +893,23 @@ const lawNames: Shape = { type: 'list', member: lawName, max: 8 };
 
 const accountLaws: StructureShape = { type: 'structure', members: { Laws: lawNames }, required: ['Laws'] };
 
+const byteCount: Shape = { type: 'long' };
+
+const accountUsage: StructureShape = {
+  type: 'structure',
+  members: {
+    Bytes: byteCount,
+    RowBytes: byteCount,
+    ContentBytes: byteCount,
+    VolumeBytes: byteCount,
+    Limit: byteCount,
+    HasDefaultShare: flag,
+    Hsms: count,
+    HsmLimit: count,
+  },
+  required: ['Bytes', 'RowBytes', 'ContentBytes', 'VolumeBytes', 'HasDefaultShare', 'Hsms'],
+};
+
 const getCheckpointRequest: StructureShape = {
   type: 'structure',
   members: { Nonce: lawName, Fresh: flag },
@@ -1085,15 +1115,13 @@ const keyDependent: StructureShape = {
 
 const keyDependents: Shape = { type: 'list', member: keyDependent };
 
-const total: Shape = { type: 'long' };
-
 const listKeyDependentsResponse: StructureShape = {
   type: 'structure',
   members: {
     Dependents: keyDependents,
     Omitted: count,
     IsVolumeDefault: flag,
-    Ciphertexts: total,
+    Ciphertexts: byteCount,
     OtherAccounts: texts,
   },
   required: ['Dependents', 'Omitted', 'IsVolumeDefault', 'Ciphertexts', 'OtherAccounts'],
@@ -1271,6 +1299,11 @@ export const operations = {
     'GetAccountLaw',
     getCustodianRulesRequest,
     accountLaws,
+  ),
+  GetAccountUsage: op<GetAccountUsageRequest, AccountUsage>(
+    'GetAccountUsage',
+    getCustodianRulesRequest,
+    accountUsage,
   ),
   GetCheckpoint: op<GetCheckpointRequest, GetCheckpointResponse>(
     'GetCheckpoint',

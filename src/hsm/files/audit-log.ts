@@ -4,6 +4,7 @@
  * attacker who edits the file cannot make it end in the hash recorded in the store.
  */
 import { createHash, hash } from 'node:crypto';
+import { TokenBucket } from '../../core/token-bucket.ts';
 import {
   type AuditEntry,
   auditLine,
@@ -12,7 +13,7 @@ import {
   type Opcode,
   readAuditLine,
 } from '../protocol/audit.ts';
-import { HsmError } from '../protocol/errors.ts';
+import { diskFull, HsmError } from '../protocol/errors.ts';
 import { StoreFile } from './file.ts';
 import type { AuditHead } from './store.ts';
 
@@ -24,6 +25,8 @@ const MAX_LINES = 500;
 const MAX_READ = 512 * 1024;
 /** The offset of every 64th line is kept in memory as a sparse index. */
 const STEP = 64;
+/** The bytes that a log may add on a disk that is nearly full: 1 MiB a day. */
+const RATION = { burst: 2 ** 20, perSecond: 2 ** 20 / 86_400 };
 
 /** Appends and reads entries, which are numbered from 1. All I/O is synchronous. */
 export class AuditLog {
@@ -32,6 +35,8 @@ export class AuditLog {
   readonly #digest = createHash('sha256');
   readonly #offsets: number[] = [];
   readonly #uses = new Map<string, number>();
+  readonly #ration = new TokenBucket(RATION);
+  #isRationed = false;
   #lines = 0;
   #end = 0;
   #previous = FIRST_PREVIOUS;
@@ -73,6 +78,11 @@ export class AuditLog {
     this.#sign = sign;
   }
 
+  /** Keeps the tenant's logins and changes from taking the last of a disk that other accounts need too. */
+  setRationed(isRationed: boolean): void {
+    this.#isRationed = isRationed;
+  }
+
   /** Durably appends an entry and returns its number. Throws `full`, or `state` if there is no key to sign it. */
   write(opcode: Opcode, { result = 'ok', ...facts }: AuditFacts = {}): number {
     if (this.#sign === undefined && !needsNoKey(opcode))
@@ -80,6 +90,7 @@ export class AuditLog {
     const sequence = this.#lines + 1;
     const entry = { sequence, boot: this.boot, time: Date.now(), opcode, result, ...facts };
     const line = Buffer.from(`${auditLine({ ...entry, previous: this.#previous }, this.#sign)}\n`);
+    if (this.#isRationed && !needsNoKey(opcode)) this.#spendRation(line.length);
     this.file.write(this.#end, line);
     this.#count(line.subarray(0, -1));
     return sequence;
@@ -117,6 +128,12 @@ export class AuditLog {
     const text = this.file.read(start, Math.min(this.#end - start, MAX_READ));
     const lines = text.toString('utf8', 0, text.lastIndexOf(NEWLINE)).split('\n');
     return lines.slice(skip, skip + Math.min(limit, MAX_LINES));
+  }
+
+  #spendRation(bytes: number): void {
+    const now = performance.now();
+    if (this.#ration.waitMs(now) > 0) throw diskFull();
+    this.#ration.spend(bytes, now);
   }
 
   #replay(line: Buffer): void {

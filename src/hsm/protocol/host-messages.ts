@@ -106,6 +106,8 @@ export const toHsm = {
   exportsRecorded: define(15, struct({ ids: list(text) }), empty),
   /** Makes an HSM that is `behind` active if it has these changes, which are as in `start`. */
   recheckOthers: define(20, struct({ others }), empty),
+  /** While the disk is low, the audit log may grow only by a daily allowance. Every change has an entry, so that bounds all files. */
+  setDiskLow: define(21, struct({ isLow: flag }), empty),
   /** Writes the counts of key uses and forgets every key. The process then ends. */
   stop: define(12, empty, empty),
 } as const;

@@ -60,6 +60,9 @@ const RESERVED_FILES = 256;
 /** The reserve is 2% of the disk, from 64 MiB to 1 GiB, but at most a third. */
 const reserveOf = (total: number): number => Math.min(Math.max(total / 50, 64 * MIB), 1024 * MIB, total / 3);
 
+/** Whether half of the reserve is used up. */
+export const isReserveLow = ({ bytes, total }: FreeSpace): boolean => bytes <= reserveOf(total) / 2;
+
 /** Returns the free space beyond the reserve. */
 export function spaceForContent({ bytes, files, total }: FreeSpace): Pick<FreeSpace, 'bytes' | 'files'> {
   return { bytes: Math.max(0, bytes - reserveOf(total)), files: Math.max(0, files - RESERVED_FILES) };
@@ -70,9 +73,8 @@ export function spaceForContent({ bytes, files, total }: FreeSpace): Pick<FreeSp
  * keys when content has filled the disk. The rest is for events, and for the calls that revoke and delete. `reusable`
  * is the unused space inside the database. It may be an estimate, so it counts only while half of the reserve is left.
  */
-export function spaceForRows({ bytes, total }: FreeSpace, reusable: number): number {
-  const reserve = reserveOf(total);
-  return Math.max(0, bytes - (reserve * 3) / 4 + (bytes > reserve / 2 ? reusable : 0));
+export function spaceForRows(free: FreeSpace, reusable: number): number {
+  return Math.max(0, free.bytes - (reserveOf(free.total) * 3) / 4 + (isReserveLow(free) ? 0 : reusable));
 }
 
 /** The free space required for a new data folder: several times its initial size. */

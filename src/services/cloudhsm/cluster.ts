@@ -130,7 +130,13 @@ export const clusterTable = defineTable<ClusterRecord>({
   onReset: 'keep',
   token: 'none',
   files: 'none',
-  charges: { of: ({ value: { account, hsms } }) => ({ account, processes: hsms.length, contentBytes: hsms.reduce((sum, { logBytes = 0 }) => sum + logBytes, 0) }) },
+  charges: {
+    of: ({ value: { account, hsms } }) => ({
+      account,
+      processes: hsms.length,
+      contentBytes: hsms.reduce((sum, { logBytes = 0 }) => sum + logBytes, 0),
+    }),
+  },
 });
 export type StoredCluster = Stored<ClusterRecord>;
 

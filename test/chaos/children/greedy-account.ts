@@ -85,14 +85,19 @@ async function prepareEssentials(account: string, as: S3Options) {
 }
 
 async function attach(VolumeId: string, as?: S3Options): Promise<NbdClient> {
-  succeeded(await call('ec2:AttachVolume', { VolumeId, InstanceId: `i-${VolumeId.slice(4)}`, Device: 'sdf' }, as));
+  succeeded(
+    await call('ec2:AttachVolume', { VolumeId, InstanceId: `i-${VolumeId.slice(4)}`, Device: 'sdf' }, as),
+  );
   const { Port, Identity, PreSharedKey } = await json('lockholm:GetVolumeConnection', { VolumeId }, as);
   return NbdClient.open({ port: Port, identity: Identity, psk: Buffer.from(PreSharedKey, 'hex') });
 }
 
 async function deleteVolume(VolumeId: string, as?: S3Options): Promise<void> {
   succeeded(await call('ec2:DetachVolume', { VolumeId }, as));
-  await waitFor('the deletion', async () => (await call('ec2:DeleteVolume', { VolumeId }, as)).status === 200);
+  await waitFor(
+    'the deletion',
+    async () => (await call('ec2:DeleteVolume', { VolumeId }, as)).status === 200,
+  );
 }
 
 /** Sends a sample for real, with new names for what it creates. */
@@ -124,10 +129,19 @@ try {
   await callOperator(data, 'SetStorageLimit', { AccountId: OTHER });
   const secondHsm = await untilRefused(async (n) => {
     const as = { ...other, region: `xx-invented-${n + 1}` };
-    const { Cluster } = await json('cloudhsm:CreateCluster', { HsmType: 'hsm1.medium', SubnetIds: SUBNETS }, as);
-    const isReady = async () => (await json('cloudhsm:DescribeClusters', {}, as)).Clusters[0].State === 'UNINITIALIZED';
+    const { Cluster } = await json(
+      'cloudhsm:CreateCluster',
+      { HsmType: 'hsm1.medium', SubnetIds: SUBNETS },
+      as,
+    );
+    const isReady = async () =>
+      (await json('cloudhsm:DescribeClusters', {}, as)).Clusters[0].State === 'UNINITIALIZED';
     await waitFor('the cluster', isReady);
-    return call('cloudhsm:CreateHsm', { ClusterId: Cluster.ClusterId, AvailabilityZone: `${as.region}a` }, as);
+    return call(
+      'cloudhsm:CreateHsm',
+      { ClusterId: Cluster.ClusterId, AvailabilityZone: `${as.region}a` },
+      as,
+    );
   });
   assert.match(secondHsm.text, /CloudHsmResourceLimitExceededException.*limit of 1 HSMs in all Regions/);
   assert.equal((await usageOf(OTHER)).Hsms, 1);
@@ -164,7 +178,10 @@ try {
       }
     }
   const storing = services.filter(({ tables }) => tables.length > 0).map(({ name }) => name);
-  assert.deepEqual(storing.filter((name) => !refusing.has(name)), []);
+  assert.deepEqual(
+    storing.filter((name) => !refusing.has(name)),
+    [],
+  );
   assert.ok(freeSpace(data).bytes > 12 * MIB, 'half of the reserve is left');
   passed.push('operations');
 
@@ -173,12 +190,17 @@ try {
 
   await deleteVolume(filled);
   const body = Buffer.alloc(MIB);
-  await waitFor('space', async () => (await s3('PUT', `/kept-${OTHER}/b`, { ...other, body })).status === 200);
+  await waitFor(
+    'space',
+    async () => (await s3('PUT', `/kept-${OTHER}/b`, { ...other, body })).status === 200,
+  );
   succeeded(await createLongKey(GREEDY));
   assert.equal(await wrongEntries(), 0);
   passed.push('deletion');
 
-  const puts = Array.from({ length: 64 }, (_, n) => s3('PUT', `/kept-${GREEDY}/${n % 8}`, { body: 'x'.repeat(n) }));
+  const puts = Array.from({ length: 64 }, (_, n) =>
+    s3('PUT', `/kept-${GREEDY}/${n % 8}`, { body: 'x'.repeat(n) }),
+  );
   const ended = Promise.allSettled(puts);
   await Promise.race(puts);
   await server.kill();

@@ -28,7 +28,10 @@ export class AuditHeads {
       const head = { identity: identityFingerprint(status.identity), sequence, hash };
       const logBytes = Math.floor((Number(sequence) * ENTRY_BYTES) / CHARGE_STEP) * CHARGE_STEP;
       const charge = logBytes === charged ? {} : putHsm(stored, id, { logBytes });
-      await events.commit(charge, { ...event, additionalEventData: { ...event.additionalEventData, ...head } });
+      await events.commit(charge, {
+        ...event,
+        additionalEventData: { ...event.additionalEventData, ...head },
+      });
       this.#recorded.set(id, { hash, time });
       // The row is out of date now. The next report records the other HSMs.
       if (logBytes !== charged) return;

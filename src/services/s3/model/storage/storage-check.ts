@@ -9,10 +9,10 @@ import { BucketError } from '../../../../platform/bucket/errors.ts';
 import { scanAll } from '../../../../platform/database/scan-all.ts';
 import { getBucket } from '../rows.ts';
 import type { S3 } from '../s3.ts';
+import { contentTables, isObject } from '../versions/version-rows.ts';
 import { checkContent } from './check-content.ts';
 import type { NamedContent } from './content-rows.ts';
 import { isStillReferenced, nameOf } from './sweep.ts';
-import { contentTables, isObject } from '../versions/version-rows.ts';
 
 interface Usage {
   readonly objects: number;
