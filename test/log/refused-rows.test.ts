@@ -53,7 +53,7 @@ test('a rebuild frees the external key of a removed KMS key, and reserves that o
 });
 
 test('a tenant learns of refused rows of its own account only, and of no order', async (t) => {
-  const { rows, store } = await rowsWith(t, [
+  const { rows } = await rowsWith(t, [
     ['iam-name', `${OWN}/policy/deny`, { id: 'ANPAOWN' }],
     ['bucket-by-account', `${OWN}/own`, {}],
   ]);

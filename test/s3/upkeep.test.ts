@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import type { StorageUsage } from '../../src/operator/accounts/get-storage-usage.ts';
 import type { StorageCheckDescription } from '../../src/services/s3/operator/storage-check.ts';
-import { waitFor } from '../support/cloudhsm.ts';
 import { lockholm } from '../support/command-line.ts';
 import { needsOneServer } from '../support/one-server.ts';
 import { folderOnly, startServer, type TestServer } from '../support/server.ts';

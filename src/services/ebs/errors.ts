@@ -50,7 +50,8 @@ export function keyFailure(error: unknown): never {
 /** Rethrows an error of the code that StartSnapshot shares with EC2 in this service's terms. */
 export function creationFailure(error: unknown): never {
   if (!(error instanceof ServiceError) || error instanceof EbsError) throw error;
-  if (error.code === 'ResourceLimitExceeded') throw quotaExceeded(error.message);
+  if (['ResourceLimitExceeded', 'InsufficientVolumeCapacity'].includes(error.code))
+    throw quotaExceeded(error.message);
   if (error.code === 'TagLimitExceeded') throw invalid('INVALID_TAG', error.message);
   if (error.code.startsWith('InvalidParameter')) throw invalid('INVALID_PARAMETER_VALUE', error.message);
   return keyFailure(error);

@@ -9,6 +9,7 @@ import type { Questions } from './questions.ts';
 
 interface Parts {
   readonly rows: Rows;
+  readonly ledger: Platform['ledger'];
   readonly questions: Questions;
   readonly consoleSessions: ConsoleSessions;
   readonly ec2: Ec2;

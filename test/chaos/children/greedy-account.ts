@@ -25,7 +25,7 @@ const ZONE = { AvailabilityZone: 'us-east-1a', Size: 1 };
 const REMOVES = /^(?:Abort|Delete|Detach|Disable|Disconnect|Remove|Reset|Retire|Revoke|Schedule|Untag)/;
 
 const data = join(process.argv[2] ?? '', 'data');
-let server = await startProcess({ data });
+let server = await startProcess({ data, args: ['--console-listen=127.0.0.1:0'] });
 const [call, s3] = [anyCaller(server), s3Caller(server)];
 const json = async (...args: Parameters<typeof call>) => JSON.parse(succeeded(await call(...args)) || '{}');
 const usageOf = async (AccountId: string) =>
@@ -150,7 +150,7 @@ try {
   // One NBD request takes all space for content, and tags then take all space for rows.
   await callOperator(data, 'SetStorageLimit', { AccountId: GREEDY, Unlimited: true });
   const createVolume = async () => element(succeeded(await call('ec2:CreateVolume', ZONE)), 'volumeId');
-  const [filled = '', ...Resources] = await Promise.all(Array.from({ length: 41 }, createVolume));
+  const [filled = '', ...Resources] = await Promise.all(Array.from({ length: 161 }, createVolume));
   {
     using nbd = await attach(filled);
     assert.equal((await nbd.request(WRITE_ZEROES, 0, 2 ** 30, NO_HOLE)).error, ENOSPC);
@@ -159,21 +159,25 @@ try {
   const tagsOf = (n: number) =>
     Array.from({ length: 6 }, (_, i) => ({ Key: `${n}-${i}`.padEnd(127, 'k'), Value: 'v'.repeat(255) }));
   const noTags = await untilRefused((n) => call('ec2:CreateTags', { Resources, Tags: tagsOf(n) }));
-  assert.match(noTags.text, /ResourceLimitExceeded|TagLimitExceeded/);
+  assert.match(noTags.text, /ResourceLimitExceeded.*is full/);
   assert.match((await untilRefused(() => createLongKey(GREEDY))).text, /LimitExceededException.*is full/);
   passed.push('blocks');
 
   // An operation is repeated until it is refused, or adds nothing more.
-  await untilRefused((n) => call('iam:CreateGroup', { GroupName: `filler${n}` }));
+  await untilRefused((n) => call('iam:CreateUser', { UserName: `filler${n}` }));
   const refusing = new Set<string>();
   for (const { name, operations, errors } of services)
     for (const sample of samples.get(name) ?? []) {
       const row = operations.find((each) => each.name === sample.operation);
       if (row === undefined || row.readOnly || REMOVES.test(row.name)) continue;
       for (let held = -1, now = (await usageOf(GREEDY)).Bytes; now > held; ) {
-        const { status, text } = await sendNew(sample, name);
-        assert.ok(status !== 500, `${sample.action}: ${text}`);
-        if (/is full/.test(text) && (status === 507 || text.includes(errors.quota))) refusing.add(name);
+        const { status, text, headers } = await sendNew(sample, name);
+        assert.doesNotMatch(text, /Internal(?:Error|Failure|Server|Exception)/, sample.action);
+        if (
+          /is full/.test(text) &&
+          (status === 507 || (text + JSON.stringify(headers)).includes(errors.quota))
+        )
+          refusing.add(name);
         [held, now] = [now, status < 300 ? (await usageOf(GREEDY)).Bytes : now];
       }
     }
