@@ -186,6 +186,12 @@ test('an encrypted volume is created, copied through a snapshot, and deleted', a
   await page.getByRole('heading', { name: 'Volumes', level: 1 }).waitFor();
 });
 
+test('the usage of the account is shown with its limit', async (t) => {
+  const page = await open(t, '/usage');
+  await sees(page, 'Storage limit');
+  await checkPage(page, 'usage');
+});
+
 test('an unencrypted volume is marked, and the default encryption then forbids another', async (t) => {
   const page = await open(t, '/volumes/create');
   await page.getByRole('checkbox', { name: 'Encrypt this volume' }).uncheck();

@@ -144,7 +144,7 @@ test('tables have distinct names, and backups exclude those that say so', () => 
   assert.deepEqual(
     allTables.filter(({ backup }) => backup === 'never').map(({ name }) => name),
     [
-      ...['shared-settings', 'node', 'leader', 'console-key', 'ended-seal'],
+      ...['shared-settings', 'node', 'leader', 'ledger-count', 'console-key', 'ended-seal'],
       ...['backup-progress', 'unsaved-key', 'journal-segment'],
       ...['import-key', 'unused-content', 'content-claim', 'snapshot-block'],
     ],

@@ -128,7 +128,7 @@ try {
   // The limit on HSMs holds across Regions.
   await callOperator(data, 'SetStorageLimit', { AccountId: OTHER });
   const secondHsm = await untilRefused(async (n) => {
-    const as = { ...other, region: `xx-invented-${n + 1}` };
+    const as = { ...other, region: `xx-north-${n + 1}` };
     const { Cluster } = await json(
       'cloudhsm:CreateCluster',
       { HsmType: 'hsm1.medium', SubnetIds: SUBNETS },
