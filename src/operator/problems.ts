@@ -254,15 +254,17 @@ export const serverProblems = {
         'List them with `lockholm review`, and have a reviewer who took no part sign a finding on each.',
       detect: (_, state) => (state?.overdueReviews ? `${state.overdueReviews} overdue` : undefined),
     },
-    ClockInDoubt: {
+    ClockJumped: {
       level: 'warning',
       minutes: 5,
-      summary: 'Scheduled deletions are paused, because the clock jumped.',
+      summary:
+        'The clock jumped by more than seven days, or the server was off that long. Locks and retention do not expire.',
       advice:
-        'Compare the clock with another one. If it is wrong, correct it. If it is right, run `lockholm clock acknowledge --yes`.',
+        'Compare the clock with another one. If it is wrong, correct it now, because scheduled deletions resume seven days ' +
+        'after the jump. If it is right, run `lockholm clock acknowledge --yes`.',
       detect({ jobs }) {
-        const { clock, message } = jobs.status();
-        return clock === 'trusted' ? undefined : (message ?? clock);
+        const { needsOperator, message } = jobs.status();
+        return needsOperator && message;
       },
     },
   },

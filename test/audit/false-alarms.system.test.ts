@@ -18,6 +18,7 @@ import { withCommit } from '../../src/platform/database/with-commit.ts';
 import { engines, folder, setUp } from '../log/tree-site.ts';
 import { ACCOUNT, REGION, startNode } from '../operator/node.ts';
 import { anyCaller } from '../support/any-service.ts';
+import { waitFor } from '../support/cloudhsm.ts';
 import { createRootKey } from '../support/nodes.ts';
 import { startProcess, type TestServer } from '../support/server.ts';
 
@@ -101,6 +102,9 @@ test("retention, after which a tenant's check fails only if it had not seen the 
   await server.stop();
   args.push('--journal-retention-days', '1');
   server = await startProcess({ data, args, env });
+  // Retention pauses after the jump of the clock.
+  await waitFor('the doubt', async () => (await callOperator(data, 'GetStatus', {})).Jobs.Clock !== 'trusted');
+  await callOperator(data, 'AcknowledgeClock', {});
   while ((await firstRetained(data)) === 0) {
     await fill();
     await requireNoAlarm(server);

@@ -37,10 +37,37 @@ describe('the last known time in the store', () => {
       assert.equal(await guard(lastTime).check(START + DAY_MS), undefined);
       await overwriteRow(rows, 'setting', 'clock-guard', mark(START));
       const doubt = await guard(lastTime).check(START + DAY_MS + 1);
-      assert.deepEqual(doubt, { known: START, seen: START + DAY_MS + 1 });
+      assert.deepEqual(doubt, { known: START, seen: START + DAY_MS + 1, ahead: DAY_MS + 1 });
       await deleteRow(rows, 'setting', 'clock-guard');
       await guard().check(START);
     }
+  });
+
+  /** Reads the clock on each of these days, with a new guard as after a restart. Returns the trusted day after the last. */
+  async function trustedAfter(...days: number[]): Promise<number> {
+    let trusted = 0;
+    for (const day of days) trusted = await guard().trustedTime(START + day * DAY_MS);
+    return (trusted - START) / DAY_MS;
+  }
+
+  it('counts the time in which the server is off as a further jump, and not as its pause', async () => {
+    assert.equal(await trustedAfter(0, 2, 4, 5, 6, 7), 0);
+    assert.equal(await trustedAfter(8), 8);
+  });
+
+  it('stays where it was after jumps of more than seven days, although destruction resumes', async () => {
+    assert.equal(await trustedAfter(0, 4, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17), 0);
+    assert.equal(await guard().mayDestroy(START + 17 * DAY_MS), true);
+  });
+
+  it('follows a clock that is corrected days after its jump', async () => {
+    assert.equal(await trustedAfter(0, 365, 366, 367, 2), 2);
+  });
+
+  it('ends a doubt that commit 3af76ff0 has stored', async () => {
+    const doubt = { known: START, seen: START + 2 * DAY_MS };
+    await overwriteRow(rows, 'setting', 'clock-guard', { doubt, known: START });
+    assert.deepEqual([await trustedAfter(3), await trustedAfter(4)], [0, 4]);
   });
 
   it('moves back when the clock is set back', async () => {

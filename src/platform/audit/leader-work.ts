@@ -1,4 +1,5 @@
 /** The leader's work for the journal: numbering, the views, the sessions of dead nodes, and retention. */
+import type { MaybePromise } from '../../core/maybe-promise.ts';
 import { repeatSerially } from '../../core/repeat.ts';
 import type { LeaderWork } from '../database/leader.ts';
 import type { Follower } from './follower/follower.ts';
@@ -12,7 +13,7 @@ export interface LeaderWorkParts {
   readonly liveNodes: () => Promise<ReadonlySet<string>>;
   readonly closeSession: (session: string) => Promise<void>;
   /** Returns undefined while nothing may be removed. */
-  readonly retentionDays: () => number | undefined;
+  readonly retentionDays: () => MaybePromise<number | undefined>;
   readonly needed?: () => number;
   readonly report: (error: Error) => void;
   readonly tickMs: number;
@@ -37,7 +38,7 @@ export const journalWork =
     const store = async () => {
       await follower.save();
       const needed = Math.min(follower.savedIndex, parts.needed?.() ?? Infinity);
-      const days = parts.retentionDays();
+      const days = await parts.retentionDays();
       if (days === undefined) return;
       await confirm();
       await journal.expire(days, needed);

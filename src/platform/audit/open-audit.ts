@@ -6,6 +6,7 @@
 import type { Clock } from '../../core/clock.ts';
 import { assertDefined } from '../../core/ids.ts';
 import type { JsonObject } from '../../core/json.ts';
+import type { MaybePromise } from '../../core/maybe-promise.ts';
 import { repeatSerially } from '../../core/repeat.ts';
 import type { Store } from '../database/contract.ts';
 import type { Leader } from '../database/leader.ts';
@@ -60,7 +61,7 @@ export interface AuditOptions {
   readonly home: EventAccount;
   readonly clock: Clock;
   /** Returns undefined while nothing may be removed. */
-  readonly retentionDays: () => number | undefined;
+  readonly retentionDays: () => MaybePromise<number | undefined>;
   /** Returns the index from which the backup or the tree still needs the entries. */
   readonly needed?: () => number;
   readonly report: (error: Error) => void;

@@ -1,8 +1,11 @@
 /**
- * Guards against a clock that runs ahead, which would destroy keys before their date. If the clock is more than a day
- * past the last known time, destructive jobs wait until an operator confirms the clock. A server that was off for more
- * than a day looks the same, so it asks too. The doubt is stored in a row, so that neither a restart nor new journal
- * entries clear it. It clears automatically once the clock is back within a day of the last known time.
+ * Guards against a clock that runs ahead, which would destroy keys before their date. A step of more than a day between
+ * two readings is a jump. A server that was off for a weekend looks the same, so the guard must end without an operator.
+ *
+ * After a jump, destruction pauses for as long as the jump was, and for seven days at most. A jump of up to seven days
+ * is then forgotten, because the skipped time has really passed. After a longer one, object locks and the retention of
+ * the journal and of backups wait for an operator, because a clock that is years ahead would end them all. Jumps that
+ * occur meanwhile add up, and setting the clock back ends the doubt. It is stored in a row, so it survives a restart.
  *
  * The last known time is the later of the journal's last entry and the time in the row, so removing the journal does
  * not help. If both are missing, the clock is trusted only in a new store, which has no keys.
@@ -17,13 +20,15 @@ import { settingTable, untypedTable } from '../database/table.ts';
 export interface ClockDoubt {
   /** The last time that was known to be right; 0 when none is known. */
   readonly known: number;
-  /** The clock reading that raised the doubt. */
+  /** The clock reading after the latest jump. */
   readonly seen: number;
+  /** The sum of the jumps, in milliseconds. Commit 3af76ff0 did not store it. */
+  readonly ahead?: number;
 }
 
 interface GuardRow {
   readonly doubt: ClockDoubt | null;
-  /** The last trusted or operator-confirmed reading, updated hourly; 0 if there is none. */
+  /** The last reading, updated hourly; 0 if there is none. */
   readonly known: number;
 }
 
@@ -31,6 +36,23 @@ const guardTable = settingTable.as<GuardRow>();
 const ROW_ID = 'clock-guard';
 /** The row is updated at this interval, not with every reading of the clock. */
 const STORE_EVERY_MS = 3_600_000;
+const MAX_PAUSE_MS = 7 * DAY_MS;
+
+const aheadOf = ({ known, seen, ahead = seen - known }: ClockDoubt): number => ahead;
+
+/** Returns the clock reading at which destruction resumes. */
+export const pausedUntil = (doubt: ClockDoubt): number => doubt.seen + Math.min(aheadOf(doubt), MAX_PAUSE_MS);
+
+/** Whether the doubt outlasts its pause, so that an operator has to confirm or correct the clock. */
+export const needsOperator = (doubt: ClockDoubt): boolean => aheadOf(doubt) > MAX_PAUSE_MS;
+
+/** Returns what remains of a doubt at the reading `now`. `last` is the reading before it. */
+function advance(doubt: ClockDoubt, last: number, now: number): ClockDoubt | null {
+  const step = now - last;
+  const next = Math.abs(step) > DAY_MS ? { ...doubt, seen: now, ahead: aheadOf(doubt) + step } : doubt;
+  const isCorrected = aheadOf(next) <= DAY_MS || now - next.known <= DAY_MS;
+  return isCorrected || (now >= pausedUntil(next) && !needsOperator(next)) ? null : next;
+}
 
 export interface ClockGuardOptions {
   readonly rows: Rows;
@@ -55,18 +77,21 @@ export class ClockGuard {
    */
   async check(now: number): Promise<ClockDoubt | undefined> {
     const row = await this.#rows.get(guardTable, ROW_ID);
-    const { doubt = null, known: stored = 0 } = row?.value ?? {};
-    if (doubt && now - doubt.known > DAY_MS) return doubt;
-    const known = Math.max(this.#known, stored);
-    if (doubt || now - known <= DAY_MS || (known === 0 && (await this.#isNew()))) {
-      this.#known = now;
-      if (doubt || Math.abs(now - stored) >= STORE_EVERY_MS)
-        await this.#write(row, { doubt: null, known: now });
-      return undefined;
-    }
-    const raised = { known, seen: now };
-    await this.#write(row, { doubt: raised, known: stored });
-    return raised;
+    const { doubt: before = null, known: stored = 0 } = row?.value ?? {};
+    // All nodes follow a doubt in the row alone, so that each jump is counted once.
+    const doubt = before
+      ? advance(before, Math.max(stored, before.seen), now)
+      : await this.#findJump(Math.max(this.#known, stored), now);
+    if (doubt === null) this.#known = now;
+    if (doubt !== before || Math.abs(now - stored) >= STORE_EVERY_MS)
+      await this.#write(row, { doubt, known: now });
+    return doubt ?? undefined;
+  }
+
+  /** Whether keys and objects that are due at `now`, a reading of the clock, may be destroyed. */
+  async mayDestroy(now: number): Promise<boolean> {
+    const doubt = await this.check(now);
+    return doubt === undefined || now >= pausedUntil(doubt);
   }
 
   /** Returns `now`, a reading of the clock, or the last time that is known while the clock is in doubt. */
@@ -86,6 +111,11 @@ export class ClockGuard {
     await commit(guardTable.upsert(ROW_ID, row, { doubt: null, known: now }));
   }
 
+  async #findJump(known: number, now: number): Promise<ClockDoubt | null> {
+    if (now - known <= DAY_MS || (known === 0 && (await this.#isNew()))) return null;
+    return { known, seen: now, ahead: now - known };
+  }
+
   /** Whether the store has neither keys nor buckets, so that nothing can be destroyed yet. */
   async #isNew(): Promise<boolean> {
     const found = await Promise.all(
@@ -101,15 +131,15 @@ export class ClockGuard {
 }
 
 /** Describes the doubt to an operator: what was observed, what it may mean, what to do. */
-export function explainDoubt({ known, seen }: ClockDoubt): string {
+export function explainDoubt(doubt: ClockDoubt): string {
+  const { known, seen } = doubt;
   const time = (ms: number) => new Date(ms).toISOString();
   const compared =
     known === 0
       ? 'and this cannot be checked: the journal is empty, though there are keys'
-      : `more than a day past ${time(known)}, the last time that is known`;
-  return (
-    `the clock read ${time(seen)}, ${compared}. Destructive jobs (such as deleting keys) wait. If the clock is ` +
-    'right, as when the server was off that long, acknowledge it. If it is wrong, correct it: the jobs then resume ' +
-    'automatically'
-  );
+      : `more than a day past ${time(known)}, as when the server was off that long`;
+  const retention = needsOperator(doubt)
+    ? 'Object locks and the retention of the journal and of backups wait until the clock is acknowledged or corrected'
+    : 'They then resume automatically';
+  return `the clock read ${time(seen)}, ${compared}. Deletions wait until ${time(pausedUntil(doubt))}. ${retention}`;
 }

@@ -10,7 +10,7 @@ import { exponentialBackoff } from '../../core/retry.ts';
 import { errorOrigin, type Log } from '../../wire/process-log.ts';
 import type { JobStatus } from '../database/nodes.ts';
 import type { Rows, Stored } from '../database/rows-contract.ts';
-import { type ClockDoubt, type ClockGuard, explainDoubt } from './clock-guard.ts';
+import { type ClockDoubt, type ClockGuard, explainDoubt, needsOperator, pausedUntil } from './clock-guard.ts';
 import { JobLease } from './job-lease.ts';
 import {
   dueTimeOf,
@@ -37,8 +37,11 @@ export interface JobContext {
 }
 
 export interface JobHandler {
-  /** Whether the job cannot be undone. Such a job waits while the clock is in doubt. */
-  readonly destructive: boolean;
+  /**
+   * Whether the job cannot be undone. Such a job pauses after a jump of the clock. With `retention`, it waits for as long
+   * as the clock is in doubt.
+   */
+  readonly destructive: boolean | 'retention';
   /** If it is set, a runner runs one job of this kind at a time, so that long jobs leave slots for the others. */
   readonly isSerial?: true;
   run(job: JobRequest, context: JobContext): Promise<void>;
@@ -125,15 +128,19 @@ export class JobRunner {
     const clock = this.#held.length > 0 ? 'held' : this.#doubt ? 'doubted' : 'trusted';
     const failing = this.#failing.size > 0 && { failing: [...new Set(this.#failing.values())] };
     const status = { running: this.#running.size, clock, held: this.#held, ...failing } as const;
-    return this.#doubt ? { ...status, message: explainDoubt(this.#doubt) } : status;
+    if (this.#doubt === undefined) return status;
+    const message = explainDoubt(this.#doubt);
+    return { ...status, message, ...(needsOperator(this.#doubt) && { needsOperator: true }) };
   }
 
   async #beginDue(): Promise<void> {
     const now = this.#options.clock.now();
     this.#doubt = await this.#options.guard.check(now);
+    const isPaused = this.#doubt !== undefined && now < pausedUntil(this.#doubt);
     const held: string[] = [];
     for (const [kind, handler] of Object.entries(this.#options.handlers)) {
-      if (!handler.destructive || !this.#doubt) await this.#beginKind(kind, handler, now);
+      const waits = handler.destructive === 'retention' ? this.#doubt : handler.destructive && isPaused;
+      if (!waits) await this.#beginKind(kind, handler, now);
       else if ((await this.#due(kind, now, undefined, 1)).length > 0) held.push(kind);
     }
     const newlyHeld = held.filter((kind) => !this.#held.includes(kind));

@@ -32,14 +32,16 @@ import { refusedServices } from './postgres.ts';
 export async function startServices(front: JoinedFront, hsmHost: HsmHosts, localVolumes: VolumeClient) {
   const { settings, live, log, rows, freshRows, joined } = front;
   const suspension = new Suspension(rows);
-  // The journal was opened with the given retention, before the approved or shared one was known.
-  front.retention.isPaused = () =>
-    suspension.isAnySuspended() || live.own.journalRetentionDays !== live.current.journalRetentionDays;
   using activation = new Activation({ ...front, suspension });
   const base = await openBase(front, suspension, useHosts(front, hsmHost, localVolumes));
   const host = await startHost(base, activation);
   // A disk that is full must not stop the start, and the next one counts again.
   await countIfNew(front).catch((error: unknown) => log.warn('the ledger could not be counted', { error }));
+  front.retention.isPaused = async () =>
+    suspension.isAnySuspended() ||
+    // The journal was opened with the given retention, before the approved or shared one was known.
+    live.own.journalRetentionDays !== live.current.journalRetentionDays ||
+    (await base.guard.check(front.clock.now())) !== undefined;
   const backup = await bindBackup({ ...base, host, clusters: (await host.use(cloudHsmService)).images });
   const identity = await identityForHosts(settings, rows);
   const outside = { backup, openHosts: () => base.openHosts(identity) };

@@ -78,7 +78,7 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
   const leader = postgres === undefined ? Leadership.sole() : new Leadership();
   // Whether accounts are suspended is known only once rows can be read.
   const retention = {
-    isPaused: (): boolean => true,
+    isPaused: async (): Promise<boolean> => true,
     backupNeeds: (): number => 0,
     treeNeeds: (): number => 0,
   };
@@ -93,7 +93,7 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
     journal,
     leader,
     liveNodes: async (rows) => new Set([node, ...(await liveNodes(rows)).map(({ id }) => id)]),
-    retentionDays: () => (retention.isPaused() ? undefined : live.current.journalRetentionDays || undefined),
+    retentionDays: async () => ((await retention.isPaused()) ? undefined : live.current.journalRetentionDays || undefined),
   });
   const { encodeEvent } = audit;
   const events = { journal, encodeEvent, clock, region: HOME_REGION };

@@ -80,7 +80,7 @@ export async function startS3(platform: Platform) {
     throw new Error('no bucket key opens the part list');
   };
   startCleanup(reclaimer, async (content) => (await partsOf(content)).map(({ generation }) => generation));
-  const isTimeKnown = async (now: number) => (await guard.check(now)) === undefined;
+  const isTimeKnown = (now: number) => guard.mayDestroy(now);
   platform.whileLeading(() =>
     startUploadExpiry({
       rows,
