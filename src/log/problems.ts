@@ -71,7 +71,7 @@ export const logProblems: Problems<WatchedLog, LogState> = {
       minutes: 5,
       summary: 'No checkpoints of the log are signed, so later changes to it could not be detected.',
       advice:
-        'Run `lockholm audit verify`. If the journal or the database was changed or put back, treat it as an intrusion. ' +
+        'If `lockholm status` shows a full disk or an outage, fix that. Otherwise run `lockholm audit verify`. If the journal or the database was changed or put back, treat it as an intrusion. ' +
         'Restore a backup, or accept the journal as it is with `lockholm audit new-log`.',
       detect: (_, state) => state?.tree.problem,
     },

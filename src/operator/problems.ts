@@ -62,7 +62,7 @@ export const serverProblems = {
       minutes: 10,
       summary: 'The server has not finished starting.',
       advice:
-        'Read its log. A large init file can take this long. Clients cannot connect until it is applied.',
+        'Its log says what it waits for, such as the database. A large init file can also take this long.',
       detect: ({ isStarting }) => (isStarting() ? 'the server is starting' : undefined),
     },
     DatabaseUnavailable: {
@@ -150,8 +150,8 @@ export const serverProblems = {
       minutes: 5,
       summary: 'A node has stopped sending heartbeats without shutting down, so fewer nodes serve the calls.',
       advice:
-        '`lockholm status` names its host and data folder. The problem ends when a node starts there, or after a day. ' +
-        'If you have replaced the node under another host name, silence the alert until then.',
+        '`lockholm status` names its host and data folder. Start it again, or another in its place. ' +
+        'The problem also ends after a day.',
       detect: ({ joined }) =>
         listed(joined?.election.lostNodes.map(({ host, folder }) => [host, folder ?? []].flat().join(':'))),
     },
@@ -196,7 +196,8 @@ export const serverProblems = {
     },
     AuthenticationFailures: {
       level: 'warning',
-      minutes: 0,
+      // A single burst is reported for five minutes, and needs nobody.
+      minutes: 10,
       summary: 'At least 50 requests failed authentication within a minute.',
       advice:
         '`lockholm audit tail --json --event AuthenticationFailed` shows their addresses and access keys. ' +

@@ -18,7 +18,8 @@ export const sealProblems = {
     },
     SealSlotFailing: {
       level: 'critical',
-      minutes: 5,
+      // The slots are tried hourly, so the alert needs two failures in a row.
+      minutes: 65,
       summary: 'The program or device of a slot does not open the seal, so the next start may stay sealed.',
       advice:
         '`lockholm seal show --check` tries it again, and says why it fails. Do not restart the server until it works, ' +

@@ -22,8 +22,7 @@ import { ListenError } from './endpoint.ts';
 import { EnginePairs } from './front/engines.ts';
 import { Front } from './front/front.ts';
 import { createHsmHosts } from './front/hosts.ts';
-import { isOutage } from './front/outage.ts';
-import { waitForDatabase } from './front/postgres.ts';
+import { isWorthWaiting, waitForDatabase } from './front/postgres.ts';
 import { exitWithParent, FATAL_EXIT, listenToSupervisor } from './ipc.ts';
 
 /** Errors that a restart does not solve, because the operator must act first. */
@@ -86,17 +85,16 @@ async function drain(): Promise<void> {
   process.exit(0);
 }
 
-// A first start fails instead of waiting, because its settings may be wrong.
-const waitsForOutage = settings.store !== null && supervisor.wasReady();
+const wasReady = supervisor.wasReady();
 try {
-  if (waitsForOutage) await waitForDatabase(settings.store, settings, log);
+  if (settings.store !== null) await waitForDatabase(settings.store, settings, wasReady, log);
   front = await Front.start(live, { pairs, hsmHost, volumeHost, seal: seal.call, halt }, log);
   if (front !== undefined) supervisor.ready(front.addresses);
 } catch (thrown) {
   const error = isDiskFull(thrown) ? diskFull(settings.data, thrown) : thrown;
   const refusal = REFUSALS.some((kind) => error instanceof kind);
   log.error('the front did not start', refusal ? { reason: (error as Error).message } : { error });
-  if (waitsForOutage && isOutage(error)) process.exit(1);
+  if (settings.store !== null && isWorthWaiting(error, wasReady)) process.exit(1);
   if (refusal) await supervisor.refused((error as Error).message);
   process.exit(error instanceof EngineError ? 1 : FATAL_EXIT);
 }

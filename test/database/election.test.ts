@@ -159,6 +159,16 @@ test('a dead node is lost until another starts in its place, and a clean stop lo
   assert.deepEqual(a.election.lostNodes, []);
 });
 
+test('a node on another host replaces a dead one, and a restart of a survivor does not', async (t) => {
+  const { database, a, b, node } = await setUp(t);
+  await b.election.beat();
+  database.time += LEASE_MS;
+  await a.election.stop();
+  const restarted = await node('a2', { host: 'a', folder: '/data' });
+  assert.equal(restarted.election.lostNodes.length, 1);
+  assert.deepEqual((await node('c')).election.lostNodes, []);
+});
+
 test('the leader removes the row of a lost node a day after its last heartbeat', async (t) => {
   const { database, a } = await setUp(t);
   database.time += DAY_MS;

@@ -11,6 +11,7 @@ import { digestHash, isDigest, isDigested, parseDigest } from '../../src/platfor
 import type { JournalEntry } from '../../src/platform/audit/contract.ts';
 import { entryAccount, leafHash } from '../../src/platform/audit/entry.ts';
 import { chainsTable, TREE_ROW, tileId, tileTable, treeTable } from '../../src/platform/audit/tree-rows.ts';
+import { StoreError } from '../../src/platform/database/contract.ts';
 import { Leadership } from '../../src/platform/database/leader.ts';
 import { settingTable } from '../../src/platform/database/table.ts';
 import { TILES_FOLDER, treeHeadsPath } from '../../src/platform/files/data-files.ts';
@@ -148,6 +149,21 @@ test('a new leader signs an overdue checkpoint at once', async (t) => {
     const tree = site.tree({ intervalMs, clock: { now: () => Date.now() + hours * intervalMs } });
     const stop = Leadership.sole().whileLeading(tree.lead);
     await eventually(async () => ((await tree.newest())?.size ?? 0) >= size).finally(stop);
+  }
+});
+
+test('an outage is a problem of the checkpoints only once it has lasted', async (t) => {
+  const site = await setUp(t);
+  await site.tree().publish(0);
+  let now = performance.now();
+  t.mock.method(performance, 'now', () => now);
+  const engine = { ...engines.engine, call: () => Promise.reject(new StoreError('unavailable', 'outage')) };
+  const tree = site.tree({ engine });
+  for (const problem of [undefined, undefined, undefined, 'outage']) {
+    await assert.rejects(tree.publish(0), /outage/);
+    const status = await tree.status();
+    assert.deepEqual([status.problem, status.doubt], [problem, 'no newer checkpoint can be signed']);
+    now += 61_000;
   }
 });
 

@@ -91,6 +91,11 @@ test('a node never creates a seal, and refuses another one', async () => {
   );
 });
 
+test('a node that the database refuses does not wait for it', async () => {
+  const wrong = url.replace(POSTGRES_PASSWORD, 'wrong');
+  await assert.rejects(cluster.add({ args: ['--store', wrong] }), /Check the user and the password/);
+});
+
 test('without the database, calls get 503 and readiness fails, until it is back', async () => {
   const admin = (await callOperator(a.data, 'GetStatus', {})).AdminEndpoint;
   const run = (...args: readonly string[]) => lockholm([...args, '--data', a.data]);

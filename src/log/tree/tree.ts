@@ -2,6 +2,7 @@
 import { hash } from 'node:crypto';
 import { messageOf, ServiceError } from '../../core/errors.ts';
 import { assertDefined } from '../../core/ids.ts';
+import { isOutage } from '../../core/outage.ts';
 import { repeatSerially } from '../../core/repeat.ts';
 import { TaskQueue } from '../../core/task-queue.ts';
 import type { StatementPurpose } from '../../core/tlog/checkpoint.ts';
@@ -26,6 +27,8 @@ import type { Tiles } from './tiles.ts';
 
 const INTERVAL_MS = 60_000;
 const TICKS = 60;
+/** A failure is forgotten after so many intervals, and an outage is a problem once it has lasted as long. */
+const FAILURE_INTERVALS = 3;
 /** Callers of `confirmed` share an attempt for this long. */
 const SHARED_MS = 1000;
 /** How long a call waits for a checkpoint that it needs, and for one that it can do without. */
@@ -33,7 +36,7 @@ const WAIT_MS = { needed: 25_000, optional: 2000 };
 
 export interface TreeStatus {
   readonly checkpoint: PublishedCheckpoint | undefined;
-  /** Why no checkpoints are signed. */
+  /** Why no checkpoints are signed, unless the cause is an outage that has only just begun. */
   readonly problem: string | undefined;
   /** Why the cosignatures of the checkpoint say nothing about the log as it is now. */
   readonly doubt?: string | undefined;
@@ -48,7 +51,8 @@ export class ServerTree implements LogTree {
   readonly #stopping = new AbortController();
   /** `at` is infinite until the work has its turn. */
   #published: { at: number; readonly result: Promise<PublishedCheckpoint> } | undefined;
-  #failure: { readonly at: number; readonly message: string } | undefined;
+  /** The last error, and when the unbroken series of failures that it belongs to began. */
+  #failure: { readonly since: number; readonly at: number; readonly error: unknown } | undefined;
   /** When this node last signed a checkpoint and asked the witnesses. */
   #signedAt: number | undefined;
 
@@ -101,11 +105,12 @@ export class ServerTree implements LogTree {
 
   /** Never rejects. A node that does not lead also learns of a new head this way. */
   async status(): Promise<TreeStatus> {
-    const isRecent = this.#failure && performance.now() - this.#failure.at < 3 * this.#intervalMs;
-    const problem = isRecent ? this.#failure?.message : undefined;
+    const failure = this.#recentFailure();
+    const hasLasted = failure && failure.at - failure.since >= FAILURE_INTERVALS * this.#intervalMs;
+    const problem = failure && (hasLasted || !isOutage(failure.error)) ? messageOf(failure.error) : undefined;
     return this.newest().then(
-      (checkpoint) => ({ checkpoint, problem, doubt: checkpoint && this.#findDoubt(checkpoint, problem) }),
-      (error: unknown) => ({ checkpoint: undefined, problem: messageOf(error) }),
+      (checkpoint) => ({ checkpoint, problem, doubt: checkpoint && this.#findDoubt(checkpoint) }),
+      (error: unknown) => ({ checkpoint: undefined, problem: isOutage(error) ? problem : messageOf(error) }),
     );
   }
 
@@ -181,8 +186,13 @@ export class ServerTree implements LogTree {
     return latest;
   }
 
-  #findDoubt({ origin, size }: PublishedCheckpoint, problem: string | undefined): string | undefined {
-    if (problem !== undefined) return 'no newer checkpoint can be signed';
+  #recentFailure() {
+    const age = performance.now() - (this.#failure?.at ?? 0);
+    return age < FAILURE_INTERVALS * this.#intervalMs ? this.#failure : undefined;
+  }
+
+  #findDoubt({ origin, size }: PublishedCheckpoint): string | undefined {
+    if (this.#recentFailure() !== undefined) return 'no newer checkpoint can be signed';
     const { atStart } = this.#stored;
     const isOld = this.#signedAt === undefined && origin === atStart?.origin && size <= atStart.size;
     return isOld ? 'the witnesses have not been asked since this start' : undefined;
@@ -223,7 +233,8 @@ export class ServerTree implements LogTree {
         this.#failure = undefined;
         return result;
       } catch (error) {
-        this.#failure = { at: performance.now(), message: messageOf(error) };
+        const at = performance.now();
+        this.#failure = { since: this.#recentFailure()?.since ?? at, at, error };
         throw error;
       }
     });

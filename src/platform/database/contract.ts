@@ -225,3 +225,6 @@ export type StoreErrorCode =
 export class StoreError extends CodedError<StoreErrorCode> {
   override readonly name = 'StoreError';
 }
+
+/** PostgreSQL cannot be reached, is starting or is a standby. Unlike a refusal, this does not show that a setting is wrong. */
+export class DatabaseDownError extends StoreError {}

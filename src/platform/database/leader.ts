@@ -127,7 +127,7 @@ function start(work: LeaderWork, fence: TermFence): () => Promise<void> {
   let stopped: Promise<void> | undefined;
   return () => {
     stopped ??= fence.run(async () => {
-      ending.abort(new Error('the term has ended'));
+      ending.abort(new StoreError('unavailable', 'the term has ended'));
       await stop();
     });
     return stopped;

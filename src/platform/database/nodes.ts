@@ -24,6 +24,8 @@ export interface NodeRecord extends NodeFacts {
   /** The time of its last heartbeat. */
   readonly seen: number;
   readonly isClockOff: boolean;
+  /** How many other nodes were alive. The first heartbeat lacks it. */
+  readonly peers?: number;
 }
 
 /** The properties of a table that describes the running nodes, and that no backup has. */
@@ -53,9 +55,17 @@ export const LEASE_MS = 10_000;
 
 export const isAlive = ({ seen }: NodeRecord, now: number): boolean => now - seen < LEASE_MS;
 
-/** Whether a node has started in the place of this one since its last heartbeat. A data folder has one node at a time. */
-export const isReplaced = ({ host, folder, seen }: NodeRecord, all: readonly Stored<NodeRecord>[]): boolean =>
-  all.some(({ value }) => value.started > seen && value.host === host && value.folder === folder);
+/**
+ * Whether a node has started in the place of this one since its last heartbeat: in its data folder, which has one node at
+ * a time, or anywhere if as many nodes are alive at `now` as before.
+ */
+export function isReplaced(node: NodeRecord, all: readonly Stored<NodeRecord>[], now: number): boolean {
+  const { host, folder, seen, peers = Infinity } = node;
+  const isComplete = all.filter(({ value }) => isAlive(value, now)).length > peers;
+  return all.some(
+    ({ value }) => value.started > seen && (isComplete || (value.host === host && value.folder === folder)),
+  );
+}
 
 export const listNodes = (rows: Rows): Promise<readonly Stored<NodeRecord>[]> =>
   Array.fromAsync(scanAll(rows, nodeTable, ''));

@@ -3,12 +3,13 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { awaitsRestore } from '../../backup/restore/target-store.ts';
 import { connectToStore } from '../../cli/database.ts';
 import type { Log } from '../../core/log.ts';
+import { isOutage } from '../../core/outage.ts';
+import { DatabaseDownError } from '../../platform/database/contract.ts';
 import type { PostgresStore } from '../../platform/database/postgres/store.ts';
 import { lastCommitPath } from '../../platform/files/data-files.ts';
 import { rulesTable } from '../../platform/service/custodians/rules.ts';
 import type { Settings } from '../../settings/settings.ts';
 import { answerProbes } from '../probes.ts';
-import { isOutage } from './outage.ts';
 
 const POLL_MS = 500;
 const AWAITS_DATABASE = 'the front waits for the database';
@@ -46,8 +47,18 @@ export async function connectToPostgres(url: string, settings: Settings, log: Lo
   );
 }
 
-/** Resolves when the database answers, even with a refusal. */
-export async function waitForDatabase(url: string, settings: Settings, log: Log): Promise<void> {
+const isDatabaseDown = (error: unknown): boolean =>
+  error instanceof DatabaseDownError || (error instanceof Error && isDatabaseDown(error.cause));
+
+/**
+ * Whether a node outlasts this error of its start. One that has served outlasts every outage, because it might have to be
+ * unsealed again. Before that, a refusal such as of the password ends it, because its settings may be wrong.
+ */
+export const isWorthWaiting = (error: unknown, wasReady: boolean): boolean =>
+  wasReady ? isOutage(error) : isDatabaseDown(error);
+
+/** Resolves when the database answers, or fails in a way that is not worth waiting for. */
+export async function waitForDatabase(url: string, settings: Settings, wasReady: boolean, log: Log): Promise<void> {
   const { Database } = await import('../../platform/database/postgres/database.ts');
   using waiting = waitingFor(AWAITS_DATABASE, settings, log);
   const ask = () =>
@@ -60,7 +71,7 @@ export async function waitForDatabase(url: string, settings: Settings, log: Log)
       () => undefined,
       (thrown) => thrown,
     );
-    if (error === undefined || !isOutage(error)) return;
+    if (error === undefined || !isWorthWaiting(error, wasReady)) return;
     if (error.message !== logged) log.error('the database does not answer', { reason: error.message });
     logged = error.message;
   }

@@ -25,7 +25,8 @@ export const kmsProblems: Problems<StartedKms, KeyStoreStates> = {
     },
     ExternalKeyStoreFailing: {
       level: 'warning',
-      minutes: 5,
+      // A single failure is reported for 15 minutes, and needs nobody.
+      minutes: 20,
       summary: 'The latest call to the proxy of a connected external key store has failed.',
       advice:
         'The log has the endpoint and the cause. Check the network and `xks-allow-list`, and tell the tenant, who runs the proxy.',

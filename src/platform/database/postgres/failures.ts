@@ -1,7 +1,7 @@
 /** Maps PostgreSQL's error codes (PostgreSQL manual, appendix A) to store errors. */
 import pg from 'pg';
 import { messageOf } from '../../../core/errors.ts';
-import { StoreError, type StoreErrorCode } from '../contract.ts';
+import { DatabaseDownError, StoreError, type StoreErrorCode } from '../contract.ts';
 
 interface Rule {
   readonly code: StoreErrorCode;
@@ -58,7 +58,8 @@ export function diagnose(cause: unknown, name: string): { error: StoreError; kin
     '',
   );
   const message = `database ${name}: ${detail}${rule.advice === undefined ? '' : `. ${rule.advice}`}`;
-  return { error: new StoreError(rule.code, message), kind: rule.kind };
+  const Failure = rule.kind === 'transient' ? DatabaseDownError : StoreError;
+  return { error: new Failure(rule.code, message), kind: rule.kind };
 }
 
 function ruleFor(cause: unknown): Rule {
