@@ -1,7 +1,7 @@
 /** The settings that put the content of objects in the bucket of another S3 store. */
 import { isBucketUrl } from '../platform/bucket/settings.ts';
 import { optionalEndpoint, optionalFolderOrBucket, storeRegion } from './bucket.ts';
-import { optionalPath } from './parsers.ts';
+import { integer, optionalPath } from './parsers.ts';
 import { NotAllowed } from './problems.ts';
 import { row, type SettingRow } from './row.ts';
 import type { Settings } from './values.ts';
@@ -51,6 +51,14 @@ export const objectRows: readonly SettingRow[] = [
     default: '',
     defaultText: 'none',
     parse: optionalPath,
+    needsApproval: false,
+    isShared: false,
+  }),
+  row('objectsGraceDays', {
+    takes: '<days>',
+    description: 'how long deleted content from before the last start stays in the bucket of --objects',
+    default: '30',
+    parse: integer(1, 3_650),
     needsApproval: false,
     isShared: false,
   }),

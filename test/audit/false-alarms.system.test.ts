@@ -103,7 +103,10 @@ test("retention, after which a tenant's check fails only if it had not seen the 
   args.push('--journal-retention-days', '1');
   server = await startProcess({ data, args, env });
   // Retention pauses after the jump of the clock.
-  await waitFor('the doubt', async () => (await callOperator(data, 'GetStatus', {})).Jobs.Clock !== 'trusted');
+  await waitFor(
+    'the doubt',
+    async () => (await callOperator(data, 'GetStatus', {})).Jobs.Clock !== 'trusted',
+  );
   await callOperator(data, 'AcknowledgeClock', {});
   while ((await firstRetained(data)) === 0) {
     await fill();

@@ -277,7 +277,16 @@ test('retention of the journal and deletion of content wait for the backup', asy
   const proxy = await startFaultyProxy(store.endpoint);
   t.after(() => proxy.stop());
   const prefix = { ...store.newPrefix(), endpoint: proxy.endpoint };
-  const args = ['--store', database, '--backup', repository, '--journal-retention-days', '1'];
+  const args = [
+    '--store',
+    database,
+    '--backup',
+    repository,
+    '--journal-retention-days',
+    '1',
+    '--objects-grace-days',
+    '1',
+  ];
   const startWith = async (preload: string, env = {}) => {
     const node = await startProcess({
       args: [...args, '--seal', path('seal'), '--objects', prefix.url, ...bucketFlags('objects', prefix)],

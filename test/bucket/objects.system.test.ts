@@ -1,7 +1,7 @@
 /** A server whose objects are in SeaweedFS, behind a proxy that can fail. The tests build on each other. */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
@@ -13,7 +13,7 @@ import { scanAll } from '../../src/platform/database/scan-all.ts';
 import { openUnverifiedRows } from '../../src/platform/database/sqlite/inspect.ts';
 import { storePath } from '../../src/platform/files/data-files.ts';
 import { unusedContentTable } from '../../src/services/s3/content/bucket/bucket-store.ts';
-import { readMarker } from '../../src/services/s3/content/bucket/marker.ts';
+import { encodeMarker, MARKER_KEY, readMarker } from '../../src/services/s3/content/bucket/marker.ts';
 import { readCredentials } from '../clients/environment.ts';
 import { type S3Options, s3Caller } from '../s3/s3-raw.ts';
 import { element, succeeded } from '../support/any-service.ts';
@@ -246,19 +246,20 @@ test('the start refuses a prefix of another server, wrong access, and a change o
   assert.deepEqual(await contentKeys(), before);
 });
 
-test('a copy of the data folder on the same prefix stops all deletions until one server claims it', async () => {
-  const copy = join(cwd, 'copy');
-  cpSync(data, copy, { recursive: true });
-  const { lease } = (await readMarker(upstream)) ?? assert.fail('no marker');
-  server = await start();
-  await waitFor('a new lease', async () => (await readMarker(upstream))?.lease !== lease);
-  const second = await startServer({ data: copy, args: flags });
+test('a known bucket that refuses the access key does not stop the start', async () => {
+  const refused = await startServer({ data, args: flagsOf({ ...bucket, credentials: join(cwd, 'wrong') }) });
   try {
-    for (const folder of [copy, data])
-      await waitFor('the dispute', async () => (await status(folder)).includes('ObjectBucketDisputed'));
+    await waitFor('the problem', async () => (await status(data)).includes('ObjectBucketFailing'));
   } finally {
-    await second.stop();
+    await refused.stop();
   }
+});
+
+test('the lease of a copy stops all deletions until the operator chooses this server', async () => {
+  const marker = (await readMarker(upstream)) ?? assert.fail('no marker');
+  await upstream.put(MARKER_KEY, encodeMarker({ ...marker, lease: 'of-a-copy' }));
+  server = await start();
+  await waitFor('the dispute', async () => (await status(data)).includes('ObjectBucketDisputed'));
   await callOperator(data, 'ClaimStorage', {});
   assert.notEqual((await readMarker(upstream))?.lease, 'disputed');
 });

@@ -1,7 +1,6 @@
 /** The operator's commands on a server whose content and backups are both in buckets. The tests build on each other. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { cp } from 'node:fs/promises';
 import { after, test } from 'node:test';
 import { waitForArchive } from '../../src/cli/orders/archive.ts';
 import { FIRST_ACCOUNT } from '../../src/core/ids.ts';
@@ -72,16 +71,6 @@ test('after a rotation of the seal and a restart, the server still owns its pref
   await site.use('data');
   await site.saved();
   await assertReadable();
-  assert.equal(await isDisputed(), false);
-});
-
-test('a copy of the data folder has to claim the prefix, although the original is stopped', async () => {
-  await site.server().stop();
-  await cp(path('data'), path('copy'), { recursive: true });
-  await site.use('copy');
-  await until(isDisputed);
-  await assertReadable();
-  await run('storage', 'claim', '--data', path('copy'));
   assert.equal(await isDisputed(), false);
 });
 

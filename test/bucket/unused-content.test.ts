@@ -31,7 +31,8 @@ const bucket: Pick<ContentBucket, 'sinkFor' | 'remove'> = {
   }),
   remove: async (generation) => void stored.delete(generation),
 };
-const content = bucketStore(bucket as ContentBucket, rows, clock, new BodyThreads());
+const owner = { tag: '0123abcd' };
+const content = bucketStore(bucket as ContentBucket, rows, clock, new BodyThreads(), owner);
 
 async function upload(): Promise<string> {
   const generation = content.newName();
@@ -41,7 +42,15 @@ async function upload(): Promise<string> {
 }
 
 const collect = (later: number, more: Partial<Parameters<typeof collectUnused>[0]> = {}) =>
-  collectUnused({ bucket, rows, now: clock.now() + later, mayDelete: async () => true, ...more });
+  collectUnused({
+    bucket,
+    rows,
+    now: clock.now() + later,
+    ...owner,
+    graceMs: 30 * DAY_MS,
+    mayDelete: async () => true,
+    ...more,
+  });
 
 test('released and abandoned content is deleted after a day, and adopted content stays', async () => {
   const [kept, released] = [await upload(), await upload(), await upload()];
@@ -53,6 +62,18 @@ test('released and abandoned content is deleted after a day, and adopted content
   await collect(DAY_MS);
   assert.deepEqual([...stored], [kept]);
   assert.deepEqual(await rows.scan(unusedContentTable, '', { limit: 1 }), []);
+});
+
+test('content of an earlier leader is kept for the grace period, and does not hold back newer content', async () => {
+  const old = await upload();
+  owner.tag = '4567abcd';
+  const recent = await upload();
+  for (const generation of [old, recent]) await rows.commit(await content.adopt(generation));
+  await rows.commit(content.release([old, recent]));
+  await collect(29 * DAY_MS);
+  assert.deepEqual([stored.has(old), stored.has(recent)], [true, false]);
+  await collect(30 * DAY_MS);
+  assert.ok(!stored.has(old));
 });
 
 test('content that is adopted after the collector has read its row stays', async () => {

@@ -1,9 +1,6 @@
 /** When a server deletes from its bucket, and when it does not. The store is a map. */
 
 import assert from 'node:assert/strict';
-import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
 import { Leadership } from '../../src/platform/database/leader.ts';
@@ -11,20 +8,18 @@ import { BodyThreads } from '../../src/services/s3/content/body-threads.ts';
 import { bucketStore } from '../../src/services/s3/content/bucket/bucket-store.ts';
 import type { ContentBucket } from '../../src/services/s3/content/bucket/content-bucket.ts';
 import { encodeMarker, MARKER_KEY, newMarker } from '../../src/services/s3/content/bucket/marker.ts';
-import { Ownership } from '../../src/services/s3/content/bucket/ownership.ts';
-import { siteOf } from '../../src/services/s3/content/bucket/site.ts';
+import { claimTable, getClaim, Ownership } from '../../src/services/s3/content/bucket/ownership.ts';
 import { BucketUpkeep, type UpkeepParts } from '../../src/services/s3/model/storage/bucket-upkeep.ts';
 import { startKms } from '../support/kms.ts';
 
-/** Returns a server with one piece of content that was released a day ago. */
+const HOUR_MS = 3_600_000;
+
+/** Returns a server with one piece of content that it has uploaded, and released a day ago. */
 async function setUp(t: TestContext) {
   const { rows, clock, stop } = await startKms();
   t.after(stop);
   const marker = newMarker();
-  const objects = new Map([
-    [MARKER_KEY, encodeMarker(marker)],
-    ['unused', Buffer.of()],
-  ]);
+  const objects = new Map([[MARKER_KEY, encodeMarker(marker)]]);
   const client = {
     url: 's3://bucket',
     get: async (key: string) => objects.get(key),
@@ -36,25 +31,38 @@ async function setUp(t: TestContext) {
     settings,
     remove: async (key: string) => objects.delete(key),
   } as unknown as ContentBucket;
-  const ownership = new Ownership(bucket, rows, () => 'original');
-  const copy = new Ownership(bucket, rows, () => 'copy');
+  const ownership = new Ownership(bucket, rows);
   await ownership.record(marker, marker.lease, 0);
-  const content = bucketStore(bucket, rows, { now: () => clock.now() - DAY_MS }, new BodyThreads());
-  await rows.commit(content.release(['unused']));
+  const content = bucketStore(
+    bucket,
+    rows,
+    { now: () => clock.now() - DAY_MS },
+    new BodyThreads(),
+    ownership,
+  );
+  const unused = content.newName();
+  objects.set(unused, Buffer.of());
+  await rows.commit(content.release([unused]));
+  /** Returns a function that puts the claim back as it is now, as a failover or a copy would have it. */
+  async function keepClaim() {
+    const { value } = (await getClaim(rows)) ?? assert.fail();
+    return async () => rows.commit(claimTable.upsert('claim', await getClaim(rows), value));
+  }
   function upkeepWith({
     isDrill = false,
-    doubt = false,
+    trustedTime = clock.now(),
     mayRemove = async () => true,
     as = ownership,
     leader = Leadership.sole(),
   } = {}) {
     const backup = { isDrill: () => isDrill, mayRemove };
-    const guard = { check: async () => doubt || undefined };
+    const guard = { trustedTime: async () => trustedTime };
     const upkeep = new BucketUpkeep(bucket, content, as, {
       rows,
       clock,
       guard,
       backup,
+      live: { current: { objectsGraceDays: 30 } },
       log: { error: () => undefined },
     } as unknown as UpkeepParts);
     leader.whileLeading((term) => upkeep.lead(term));
@@ -65,15 +73,16 @@ async function setUp(t: TestContext) {
     const upkeep = upkeepWith(options);
     await upkeep.start();
     await upkeep.stop();
-    return !objects.has('unused');
+    return !objects.has(unused);
   }
-  return { objects, marker, client, ownership, copy, upkeepWith, deletes };
+  const restart = () => new Ownership(bucket, rows);
+  return { objects, marker, client, clock, ownership, restart, keepClaim, upkeepWith, deletes };
 }
 
 test('nothing is deleted before a promotion, while the clock is in doubt, or while backups need it', async (t) => {
   const { deletes } = await setUp(t);
   assert.equal(await deletes({ isDrill: true }), false);
-  assert.equal(await deletes({ doubt: true }), false);
+  assert.equal(await deletes({ trustedTime: 0 }), false);
   assert.equal(await deletes({ mayRemove: async () => false }), false);
   assert.equal(await deletes(), true);
 });
@@ -88,10 +97,10 @@ test('a node does not mistake the renewal of the leader for a copy', async (t) =
   const { get } = client;
   const racing = t.mock.method(client, 'get', async (...args: Parameters<typeof get>) => {
     racing.mock.restore();
-    await ownership.verify({ renew: true });
+    for (const hour of [1, 2]) await ownership.renew(hour * HOUR_MS);
     return get(...args);
   });
-  assert.equal(await ownership.verify({ renew: false }), true);
+  assert.equal(await ownership.verify(), true);
 });
 
 test('nothing is deleted if the marker is missing or names another server', async (t) => {
@@ -116,32 +125,45 @@ test('a copy that takes the lease during a collection stops it, until the operat
 test('a renewal that does not reach the store causes no dispute', async (t) => {
   const { client, ownership, deletes } = await setUp(t);
   const put = t.mock.method(client, 'put', () => Promise.reject(new Error('outage')));
-  for (let i = 0; i < 2; i++) await assert.rejects(ownership.verify({ renew: true }), /outage/);
+  for (let i = 0; i < 2; i++) await assert.rejects(ownership.renew((i + 1) * HOUR_MS), /outage/);
   put.mock.restore();
   assert.equal(await deletes(), true);
 });
 
-test('a copy that runs while the original is stopped deletes nothing until the operator claims the prefix', async (t) => {
-  const { marker, copy, deletes } = await setUp(t);
-  // A start with another endpoint records the claim again.
-  await copy.record(marker, marker.lease, 0);
-  for (let starts = 0; starts < 2; starts++) assert.equal(await deletes({ as: copy }), false);
-  await copy.takeOver();
-  assert.equal(await deletes({ as: copy }), true);
+test('after a start, which may be that of a copy, earlier content is deleted only after the grace period', async (t) => {
+  const { clock, ownership, restart, deletes } = await setUp(t);
+  await ownership.renew(clock.now());
+  assert.equal(await deletes({ as: restart(), trustedTime: clock.now() + 28 * DAY_MS }), false);
+  assert.equal(await deletes({ as: restart(), trustedTime: clock.now() + 29 * DAY_MS }), true);
 });
 
-test('a folder keeps its site when it is written to, but not when it is copied or its disk boots elsewhere', async (t) => {
-  const root = mkdtempSync(join(tmpdir(), 'lockholm-site-'));
-  t.after(() => rmSync(root, { recursive: true }));
-  const [folder, copy, boot] = [join(root, 'folder'), join(root, 'copy'), join(root, 'boot')];
-  mkdirSync(folder);
-  const site = await siteOf(folder);
-  writeFileSync(join(folder, 'file'), '');
-  assert.equal(await siteOf(folder), site);
-  cpSync(folder, copy, { recursive: true, preserveTimestamps: true });
-  assert.notEqual(await siteOf(copy), site);
-  writeFileSync(boot, 'another boot');
-  assert.notEqual(await siteOf(folder, boot), site);
+test('other nodes name their content with the tag of the leader', async (t) => {
+  const { ownership, restart } = await setUp(t);
+  const follower = restart();
+  await ownership.renew(HOUR_MS);
+  await follower.verify();
+  assert.equal(follower.tag, ownership.tag);
+});
+
+test('a failover that loses the last renewal causes no dispute, even if leaders change meanwhile', async (t) => {
+  const { ownership, restart, keepClaim } = await setUp(t);
+  await ownership.renew(HOUR_MS);
+  const loseCommits = await keepClaim();
+  for (const leader of [ownership, restart(), restart()]) await leader.renew(2 * HOUR_MS);
+  await loseCommits();
+  assert.equal(await ownership.verify(), true);
+});
+
+test('an original that returns after its copy has run for hours stops the deletions of both', async (t) => {
+  const { ownership, restart, keepClaim } = await setUp(t);
+  await ownership.renew(HOUR_MS);
+  const [asOriginal, copy] = [await keepClaim(), restart()];
+  for (const hour of [2, 3]) await copy.renew(hour * HOUR_MS);
+  const asCopy = await keepClaim();
+  await asOriginal();
+  assert.equal(await ownership.verify(), false);
+  await asCopy();
+  assert.equal(await copy.renew(4 * HOUR_MS), false);
 });
 
 test('an outage is noticed while the collection waits for a backup, which waits for the store', async (t) => {

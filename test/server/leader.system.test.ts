@@ -268,35 +268,6 @@ test('a node whose clock is two minutes ahead is not ready, and refuses calls', 
   }
 });
 
-test('running nodes keep the claim to the bucket when the database restarts, and a copy does not get it', async () => {
-  const claim =
-    "SELECT convert_from(content, 'UTF8')::json->>'site' AS site FROM lockholm.stored_row WHERE tbl = 'content-claim'";
-  const siteIn = async (url: string) => (await sql<{ site: string }>(url, claim))[0]?.site;
-  const before = await siteIn(database);
-  for (const node of [a, b]) freeze(node);
-  await postgres.stop();
-  await postgres.start();
-  await sql(
-    new URL('/postgres', database).href,
-    `CREATE DATABASE copy TEMPLATE ${new URL(database).pathname.slice(1)}`,
-  );
-  thaw();
-  await until(async () => (await siteIn(database)) !== before);
-  for (const node of [a, b])
-    await until(() =>
-      problemsOf(node).then(
-        (kinds) => !/ObjectBucket/.test(kinds.join()),
-        () => false,
-      ),
-    );
-
-  const url = new URL('/copy', database).href;
-  const copy = await cluster.add({ args: ['--store', url] });
-  await until(async () => (await problemsOf(copy)).includes('ObjectBucketDisputed'));
-  await copy.stop();
-  assert.equal(await siteIn(url), before);
-});
-
 test('an approval is spent once, and any node exports and discards the archive of an order', async () => {
   await until(async () => [await stateOf(a), await stateOf(b)].includes('leader'));
   const { leader, follower } = await roles();

@@ -3,7 +3,6 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { callOperator } from '../../src/cli/operator-client.ts';
 import { createSealFile } from '../../src/engine/seal/file.ts';
 import { configSection, credentialsSection } from '../../src/operator/accounts/aws-files.ts';
 import { lockDataFolder } from '../../src/platform/database/data-lock.ts';
@@ -67,8 +66,6 @@ export async function startCluster(folder: string, listen: string, started: Asyn
     env: { LOCKHOLM_STORE: postgres.url, LOCKHOLM_STORE_SIZE: `${await roomOf(postgres)}` },
   });
   started.defer(async () => void (await server.stop()));
-  // PostgreSQL has restarted, and no copy of this database exists.
-  await callOperator(server.data, 'ClaimStorage', {});
 
   const file = join(folder, 'credentials');
   if (!existsSync(file))

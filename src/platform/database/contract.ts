@@ -228,3 +228,6 @@ export class StoreError extends CodedError<StoreErrorCode> {
 
 /** PostgreSQL cannot be reached, is starting or is a standby. Unlike a refusal, this does not show that a setting is wrong. */
 export class DatabaseDownError extends StoreError {}
+
+export const isDatabaseDown = (error: unknown): boolean =>
+  error instanceof DatabaseDownError || (error instanceof Error && isDatabaseDown(error.cause));

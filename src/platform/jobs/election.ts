@@ -97,7 +97,9 @@ export class Election {
   /** The nodes that have neither stopped cleanly nor been replaced, but send no heartbeats. */
   get lostNodes(): readonly NodeRecord[] {
     const { nodes, time } = this.#roster;
-    return nodes.map(({ value }) => value).filter((node) => !isAlive(node, time) && !isReplaced(node, nodes, time));
+    return nodes
+      .map(({ value }) => value)
+      .filter((node) => !isAlive(node, time) && !isReplaced(node, nodes, time));
   }
 
   /** Resolves after the first heartbeat, and rejects if it fails. */
@@ -180,7 +182,13 @@ export class Election {
     const { nodes, time } = this.#roster;
     const peers = nodes.filter(({ id, value }) => id !== node && isAlive(value, time)).length;
     await rows.commit(
-      nodeTable.upsert(node, own, { ...facts(), started, seen, ...(time > 0 && { peers }), isClockOff: this.#isClockOff }),
+      nodeTable.upsert(node, own, {
+        ...facts(),
+        started,
+        seen,
+        ...(time > 0 && { peers }),
+        isClockOff: this.#isClockOff,
+      }),
     );
   }
 
@@ -247,7 +255,8 @@ export class Election {
     const { nodes, time } = this.#roster;
     // A replaced node would count as lost again if its row outlasted that of its successor.
     const dead = nodes.filter(
-      ({ value }) => !isAlive(value, time) && (time - value.seen > DEAD_KEPT_MS || isReplaced(value, nodes, time)),
+      ({ value }) =>
+        !isAlive(value, time) && (time - value.seen > DEAD_KEPT_MS || isReplaced(value, nodes, time)),
     );
     if (dead.length > 0)
       await this.#parts.rows.commit(joinChanges(dead.map(nodeTable.delete))).catch(ignoreConflict);

@@ -71,10 +71,6 @@ export interface SharedPlatform {
 export interface Peers {
   /** Resolves when the cache reflects every commit before this call. Each call and each job begins with it. */
   readonly catchUp: () => Promise<unknown>;
-  /** Whether the last such read has failed. */
-  readonly isDatabaseDown: () => boolean;
-  /** Identifies the running database. The value survives neither a restart of PostgreSQL nor any kind of copy. */
-  readonly site: () => Promise<string>;
   /** Returns the space that is left in the database, as measured within the last seconds. */
   readonly databaseSpace: () => FreeSpace;
 }
@@ -154,6 +150,8 @@ export interface ServiceSettings {
   readonly objectsRegion: string;
   readonly objectsCa: string | null;
   readonly objectsCredentials: string | null;
+  /** For how many days unused content stays in that bucket if a copy of the server may need it. */
+  readonly objectsGraceDays: number;
   /** 0: unfinished multipart uploads are kept. */
   readonly abandonedUploadDays: number;
   /** The limit on unsigned requests per second to each account's public buckets. 0 refuses them all. */

@@ -40,7 +40,7 @@ export async function joinNodes(front: OpenFront) {
   });
   closing.defer(() => election.stop());
   await election.start();
-  return { name, election, report, recordHost, site: () => postgres.site() };
+  return { name, election, report, recordHost };
 }
 
 export type JoinedNode = NonNullable<Awaited<ReturnType<typeof joinNodes>>>;

@@ -4,7 +4,7 @@ import { awaitsRestore } from '../../backup/restore/target-store.ts';
 import { connectToStore } from '../../cli/database.ts';
 import type { Log } from '../../core/log.ts';
 import { isOutage } from '../../core/outage.ts';
-import { DatabaseDownError } from '../../platform/database/contract.ts';
+import { isDatabaseDown } from '../../platform/database/contract.ts';
 import type { PostgresStore } from '../../platform/database/postgres/store.ts';
 import { lastCommitPath } from '../../platform/files/data-files.ts';
 import { rulesTable } from '../../platform/service/custodians/rules.ts';
@@ -47,9 +47,6 @@ export async function connectToPostgres(url: string, settings: Settings, log: Lo
   );
 }
 
-const isDatabaseDown = (error: unknown): boolean =>
-  error instanceof DatabaseDownError || (error instanceof Error && isDatabaseDown(error.cause));
-
 /**
  * Whether a node outlasts this error of its start. One that has served outlasts every outage, because it might have to be
  * unsealed again. Before that, a refusal such as of the password ends it, because its settings may be wrong.
@@ -58,7 +55,12 @@ export const isWorthWaiting = (error: unknown, wasReady: boolean): boolean =>
   wasReady ? isOutage(error) : isDatabaseDown(error);
 
 /** Resolves when the database answers, or fails in a way that is not worth waiting for. */
-export async function waitForDatabase(url: string, settings: Settings, wasReady: boolean, log: Log): Promise<void> {
+export async function waitForDatabase(
+  url: string,
+  settings: Settings,
+  wasReady: boolean,
+  log: Log,
+): Promise<void> {
   const { Database } = await import('../../platform/database/postgres/database.ts');
   using waiting = waitingFor(AWAITS_DATABASE, settings, log);
   const ask = () =>

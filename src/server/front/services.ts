@@ -139,8 +139,6 @@ function platformOf(base: Base, { mayRemove, onReady, whileLeading }: Activation
     peers: joined &&
       catchUp && {
         catchUp: catchUp.run,
-        isDatabaseDown: () => catchUp.problem !== undefined,
-        site: joined.site,
         databaseSpace: base.freeSpace,
       },
     hasRefusedRows: (account) => hasRefusedRows(base.freshRows, rows, account),

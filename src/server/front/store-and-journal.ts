@@ -93,7 +93,8 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
     journal,
     leader,
     liveNodes: async (rows) => new Set([node, ...(await liveNodes(rows)).map(({ id }) => id)]),
-    retentionDays: async () => ((await retention.isPaused()) ? undefined : live.current.journalRetentionDays || undefined),
+    retentionDays: async () =>
+      (await retention.isPaused()) ? undefined : live.current.journalRetentionDays || undefined,
   });
   const { encodeEvent } = audit;
   const events = { journal, encodeEvent, clock, region: HOME_REGION };

@@ -8,7 +8,6 @@ import { BodyThreads } from './content/body-threads.ts';
 import { bucketStore } from './content/bucket/bucket-store.ts';
 import { ContentBucket, contentBucketOf } from './content/bucket/content-bucket.ts';
 import { Ownership } from './content/bucket/ownership.ts';
-import { siteOf } from './content/bucket/site.ts';
 import { ObjectFiles } from './content/files.ts';
 import { folderStore } from './content/folder-store.ts';
 import { Packs } from './content/packs.ts';
@@ -31,15 +30,14 @@ export interface OpenContent {
 
 /** Rejects with BucketError if the settings do not name the place where the content is. */
 export async function openContent(platform: Platform, folder: string): Promise<OpenContent> {
-  const { rows, clock, closing, live, peers } = platform;
+  const { rows, clock, closing, live } = platform;
   const threads = closing.adopt(new BodyThreads(), (open) => open.close());
   const settings = contentBucketOf(live.current);
   if (settings === undefined) return openFolder(platform, folder, threads);
   await mkdir(folder, { recursive: true, mode: 0o700 });
   const bucket = new ContentBucket(settings, folder);
-  const store = bucketStore(bucket, rows, clock, threads);
-  const site = await siteOf(folder);
-  const ownership = new Ownership(bucket, rows, peers?.site ?? (() => site));
+  const ownership = new Ownership(bucket, rows);
+  const store = bucketStore(bucket, rows, clock, threads, ownership);
   const upkeep = new BucketUpkeep(bucket, store, ownership, platform);
   platform.whileLeading((term) => upkeep.lead(term));
   closing.defer(async () => void (await Promise.all([upkeep.stop(), bucket.close()])));

@@ -22,8 +22,7 @@ export const s3Problems: Problems<Awaited<ReturnType<typeof startS3>>, undefined
       advice:
         'S3 answers 503 when it needs content; the other services are not affected. Check the store, the network and the ' +
         'file in `--objects-credentials`. The server resumes automatically.',
-      // The upkeep needs the database too, and the bucket must not be blamed for its outage.
-      detect: ({ upkeep, peers }) => (peers?.isDatabaseDown() ? undefined : upkeep?.failure),
+      detect: ({ upkeep }) => upkeep?.failure,
     },
     ObjectBucketDisputed: {
       level: 'warning',
@@ -31,7 +30,7 @@ export const s3Problems: Problems<Awaited<ReturnType<typeof startS3>>, undefined
       summary:
         'Nothing is deleted from the bucket, because another copy of this server may need its content.',
       advice:
-        'The data folder was copied or moved, the machine was rebooted, or the marker in the bucket has changed. Reads ' +
+        'A copy of this server has used the prefix, or the marker in the bucket is gone. Reads ' +
         'and writes are not affected. If no other copy will ever run again, run `lockholm storage claim` on this server.',
       detect: ({ upkeep }) => upkeep?.dispute,
     },

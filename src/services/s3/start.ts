@@ -163,7 +163,7 @@ export async function startS3(platform: Platform) {
   const home = regions[0] ?? HOME_REGION;
   const takesSignatureV2 = live.current.s3OldSignatures === 'on';
   const place = { home, domain, rows, clock, takesCustomerKeys, takesSignatureV2, anonymousRequests };
-  return { s3, place, check, partsOf, upkeep, peers: platform.peers };
+  return { s3, place, check, partsOf, upkeep };
 }
 
 export const content: ServiceContent<Awaited<ReturnType<typeof startS3>>> = {

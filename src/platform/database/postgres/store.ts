@@ -189,13 +189,6 @@ export class PostgresStore implements Store {
     return only(await this.database.query<{ time: number }>(sql, [])).time;
   }
 
-  /** A cloned disk has the same identifiers as its original, so the value includes the start of the server. */
-  async site(): Promise<string> {
-    const sql = `SELECT extract(epoch FROM pg_postmaster_start_time()) || '/' || oid AS site
-      FROM pg_database WHERE datname = current_database()`;
-    return only(await this.database.query<{ site: string }>(sql, [])).site;
-  }
-
   close(): Promise<void> {
     return this.#commits.between(() => this.database.close().finally(() => this.#watch.close()));
   }

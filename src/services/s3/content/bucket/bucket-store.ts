@@ -14,6 +14,7 @@ import { GENERATION_SIZE } from '../../envelope/binding.ts';
 import type { BodyThreads } from '../body-threads.ts';
 import type { ContentStore } from '../store.ts';
 import type { ContentBucket } from './content-bucket.ts';
+import type { Ownership } from './ownership.ts';
 
 interface UnusedContent {
   readonly generations: readonly string[];
@@ -46,12 +47,13 @@ export function bucketStore(
   rows: Rows,
   clock: Pick<Clock, 'now'>,
   threads: BodyThreads,
+  owner: Pick<Ownership, 'tag'>,
 ): ContentStore {
   const unused = (id: string, generations: readonly string[]): RowsChange =>
     unusedContentTable.insert(id, { generations, since: clock.now() });
   return {
     packs: undefined,
-    newName: () => takeRandom(GENERATION_SIZE).toString('hex'),
+    newName: () => takeRandom(GENERATION_SIZE - owner.tag.length / 2).toString('hex') + owner.tag,
     createWriter(generation, length, options) {
       const sink = bucket.sinkFor(generation, () => rows.commit(unused(generation, [generation])));
       const writer = threads.writerFor(length, { ...options, ownFile: true }, sink);
@@ -73,8 +75,11 @@ export function bucketStore(
       await rows.commit(unused(randomUUID(), [generation]));
       throw new RestXmlError(400, 'RequestTimeout', 'The upload took more than a day. Retry it.');
     },
-    release: (generations) =>
-      joinChanges(inGroups(generations, GENERATIONS_PER_ROW).map((group) => unused(randomUUID(), group))),
+    release(generations) {
+      const byAge = Map.groupBy(generations, (generation) => generation.endsWith(owner.tag));
+      const groups = [...byAge.values()].flatMap((some) => inGroups(some, GENERATIONS_PER_ROW));
+      return joinChanges(groups.map((group) => unused(randomUUID(), group)));
+    },
     remove: () => undefined,
     finishRemovals: async () => undefined,
   };
@@ -85,16 +90,21 @@ export interface Collection {
   readonly rows: Rows;
   /** A trusted time, in milliseconds since the epoch. */
   readonly now: number;
+  /** The tag of this leader. A copy of the server may need the content whose name lacks it. */
+  readonly tag: string;
+  /** How long such content is kept, in milliseconds. */
+  readonly graceMs: number;
   /** Asked before each batch. The collection ends if it resolves with false. */
   readonly mayDelete: () => Promise<boolean>;
 }
 
-/** Deletes the content that has been unused for a day, and then its rows. */
+/** Deletes the content that has been unused for long enough, and then its rows. */
 export async function collectUnused(collection: Collection): Promise<void> {
   const due: Stored<UnusedContent>[] = [];
   let count = 0;
   for await (const row of scanAll(collection.rows, unusedContentTable, '')) {
-    if (collection.now - row.value.since < KEPT_MS) continue;
+    const isOwn = row.value.generations.every((generation) => generation.endsWith(collection.tag));
+    if (collection.now - row.value.since < (isOwn ? KEPT_MS : collection.graceMs)) continue;
     due.push(row);
     count += row.value.generations.length;
     if (count < GENERATIONS_PER_ROW) continue;

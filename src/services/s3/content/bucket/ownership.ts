@@ -1,9 +1,17 @@
-/** Decides whether this server may use a prefix, and whether it may delete from it. All of its state is in rows. */
+/**
+ * Decides whether this server may use a prefix, and whether it may delete from it.
+ *
+ * A copy of the server has the same rows, so its deletions could destroy objects of the original. The marker in the bucket
+ * therefore has a lease, which the leader replaces hourly. Two servers choose different leases, so one of them finds a lease
+ * that it does not know, and marks the prefix as disputed. Each lease is committed an hour before it is written to the marker,
+ * so a failover that loses the last commits still knows it.
+ *
+ * A copy whose original is off finds nothing, and a reboot looks the same. Each leader therefore has a tag, which ends the
+ * names of new content. No other server can need such content. All other content is kept for much longer (bucket-store.ts).
+ */
 
-import { randomUUID } from 'node:crypto';
-import type { MaybePromise } from '../../../../core/maybe-promise.ts';
+import { randomBytes, randomUUID } from 'node:crypto';
 import { BucketError } from '../../../../platform/bucket/errors.ts';
-import { ignoreConflict } from '../../../../platform/database/conflict.ts';
 import { StoreError } from '../../../../platform/database/contract.ts';
 import type { Rows, Stored } from '../../../../platform/database/rows-contract.ts';
 import { defineTable, joinChanges } from '../../../../platform/database/table.ts';
@@ -15,8 +23,10 @@ export interface PrefixClaim extends Marker {
   readonly endpoint: string;
   /** The lease that the marker has until `lease` is written to it. Null if there was no marker yet. */
   readonly previous: string | null;
-  /** The `siteOf` the data folder that may delete, or the site of the database that nodes share. See `#followDatabase`. */
-  readonly site?: string;
+  /** When `lease` was chosen, in milliseconds since the epoch. */
+  readonly renewed?: number;
+  /** The tag of the last leader. */
+  readonly tag?: string;
 }
 
 /** One row, if the content is in a bucket. Backups leave it out, so a restored server has no claim to the prefix. */
@@ -46,6 +56,9 @@ export const contentProviderTable = defineTable<{ readonly since: number }>({
 });
 
 const CLAIM = 'claim';
+const TAG_SIZE = 4;
+/** This is a little less than the hour between two renewals, whose timer may be early. */
+const LEASE_MS = 55 * 60_000;
 
 /** Bypasses the cache, because the leader renews the lease without waiting for other nodes. */
 export const getClaim = async (rows: Rows): Promise<Stored<PrefixClaim> | undefined> =>
@@ -54,14 +67,17 @@ export const getClaim = async (rows: Rows): Promise<Stored<PrefixClaim> | undefi
 export class Ownership {
   readonly #bucket: ContentBucket;
   readonly #rows: Rows;
-  readonly #site: () => MaybePromise<string>;
-  /** The last site at which this process found the claim to be valid. */
-  #validAt: string | undefined;
+  readonly #ownTag = randomBytes(TAG_SIZE).toString('hex');
+  #tag = this.#ownTag;
 
-  constructor(bucket: ContentBucket, rows: Rows, site: () => MaybePromise<string>) {
-    this.#site = site;
+  constructor(bucket: ContentBucket, rows: Rows) {
     this.#bucket = bucket;
     this.#rows = rows;
+  }
+
+  /** The hexadecimal digits that end the names of new content. After `renew`, they are this process's own. */
+  get tag(): string {
+    return this.#tag;
   }
 
   /** Records the claim and its provider. This MUST precede the first content that the server sends there. It conflicts
@@ -75,15 +91,7 @@ export class Ownership {
       (stored.value.previous !== null || (this.isHere(stored.value) && stored.value.owner !== marker.owner));
     if (previous === null && isOvertaken)
       throw new StoreError('conflict', 'another node has claimed the bucket');
-    const site = stored?.value.previous ? stored.value.site : await this.#site();
-    const claim = {
-      owner: marker.owner,
-      lease: marker.lease,
-      previous,
-      url,
-      endpoint,
-      ...(site && { site }),
-    };
+    const claim = { owner: marker.owner, lease: marker.lease, previous, url, endpoint };
     await this.#rows.commit(
       joinChanges(
         claimTable.upsert(CLAIM, stored, claim),
@@ -109,64 +117,52 @@ export class Ownership {
     throw notEmpty(client);
   }
 
-  /**
-   * Resolves with true if this is the data folder that claimed the prefix, and no copy has used it. If one has, it marks
-   * the prefix as disputed. With `renew`, it replaces the lease, even in a copy, which stops all other folders' deletions.
-   */
-  async verify({ renew }: { readonly renew: boolean }): Promise<boolean> {
-    const { client } = this.#bucket;
-    const here = await this.#followDatabase();
-    const claim = await this.#claim();
-    const { owner, lease, previous, site } = claim.value;
-    const found = await readMarker(client);
-    if (found?.owner !== owner) return false;
-    if (found.lease !== lease && found.lease !== previous) {
-      // Another node of this server may have renewed the lease since the row was read.
-      if ((await this.#claim()).mac !== claim.mac) return this.verify({ renew });
-      if (found.lease !== DISPUTED) await client.put(MARKER_KEY, encodeMarker({ owner, lease: DISPUTED }));
-      return false;
-    }
-    if (renew) await this.#renew(claim, found.lease);
-    return site === here;
+  /** Resolves with true if the marker is this server's. If a copy has replaced it, this marks the prefix as disputed. */
+  async verify(): Promise<boolean> {
+    return (await this.#findOwn()) !== undefined;
   }
 
-  /**
-   * Returns the site, and moves the claim there if the database has restarted or failed over under this process. The
-   * commit fails unless the database has all that this node has seen. Nodes that start on a copy never saw the claim valid.
-   */
-  async #followDatabase(): Promise<string> {
-    const claim = await this.#claim();
-    const here = await this.#site();
-    const { site } = claim.value;
-    if (site === undefined || (site !== here && site !== this.#validAt)) return here;
-    try {
-      if (site !== here) await this.#rows.commit(claimTable.update(claim, { ...claim.value, site: here }));
-      this.#validAt = here;
-    } catch (error) {
-      ignoreConflict(error);
-      return this.#followDatabase();
-    }
-    return here;
+  /** Like `verify`, for the leader. It also writes the marker, with the next lease if that is due at the time `now`. */
+  async renew(now: number): Promise<boolean> {
+    const own = await this.#findOwn();
+    if (own === undefined) return false;
+    const { claim, found } = own;
+    const { lease, renewed = 0, tag } = claim.value;
+    const isDue = Math.abs(now - renewed) >= LEASE_MS;
+    await this.#bucket.client.put(MARKER_KEY, encodeMarker(isDue ? claim.value : found));
+    const next = isDue && { previous: lease, lease: randomUUID(), renewed: now };
+    if (next || tag !== this.#ownTag)
+      await this.#rows.commit(claimTable.update(claim, { ...claim.value, ...next, tag: this.#ownTag }));
+    this.#tag = this.#ownTag;
+    return true;
   }
 
   /** Ends a dispute in favour of this server. Rejects with BucketError if the marker names another server. */
   async takeOver(): Promise<void> {
+    const { client } = this.#bucket;
     const claim = await this.#claim();
-    const found = await readMarker(this.#bucket.client);
-    if (found !== undefined && found.owner !== claim.value.owner)
-      throw new BucketError('refused', `${claim.value.url} belongs to another server.`);
-    await this.#renew(claim, claim.value.lease, { site: await this.#site() });
+    const { owner, url } = claim.value;
+    const found = await readMarker(client);
+    if (found !== undefined && found.owner !== owner)
+      throw new BucketError('refused', `${url} belongs to another server.`);
+    // A copy may know both leases of the claim, so both are replaced.
+    const [previous, lease] = [randomUUID(), randomUUID()];
+    await this.#rows.commit(claimTable.update(claim, { ...claim.value, previous, lease }));
+    await client.put(MARKER_KEY, encodeMarker({ owner, lease: previous }));
   }
 
-  /** The row comes first, so that the server recognises the marker after a crash at any point. */
-  async #renew(
-    claim: Stored<PrefixClaim>,
-    previous: string,
-    more: Pick<PrefixClaim, 'site'> = {},
-  ): Promise<void> {
-    const value = { ...claim.value, ...more, previous, lease: randomUUID() };
-    await this.#rows.commit(claimTable.update(claim, value));
-    await this.#bucket.client.put(MARKER_KEY, encodeMarker(value));
+  async #findOwn(): Promise<{ readonly claim: Stored<PrefixClaim>; readonly found: Marker } | undefined> {
+    const { client } = this.#bucket;
+    const claim = await this.#claim();
+    const { owner, lease, previous, tag = this.#tag } = claim.value;
+    this.#tag = tag;
+    const found = await readMarker(client);
+    if (found?.owner !== owner) return undefined;
+    if (found.lease === lease || found.lease === previous) return { claim, found };
+    // Another node of this server may have changed the claim since the row was read.
+    if ((await this.#claim()).mac !== claim.mac) return this.#findOwn();
+    if (found.lease !== DISPUTED) await client.put(MARKER_KEY, encodeMarker({ owner, lease: DISPUTED }));
+    return undefined;
   }
 
   async #claim(): Promise<Stored<PrefixClaim>> {

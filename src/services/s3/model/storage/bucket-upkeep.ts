@@ -1,7 +1,9 @@
 /** Monitors the bucket that has the content. On the leader, it also deletes unused content. */
 
+import { DAY_MS } from '../../../../core/clock.ts';
 import { messageOf } from '../../../../core/errors.ts';
 import { BucketError } from '../../../../platform/bucket/errors.ts';
+import { StoreError } from '../../../../platform/database/contract.ts';
 import { outsideTerm, type Term } from '../../../../platform/database/leader.ts';
 import type { Platform } from '../../../../platform/service/platform.ts';
 import { collectUnused } from '../../content/bucket/bucket-store.ts';
@@ -14,13 +16,13 @@ import { endedUploads } from './sweep.ts';
 const PROBE_EVERY_MS = 10_000;
 const COLLECT_EVERY_MS = 3_600_000;
 
-export type UpkeepParts = Pick<Platform, 'rows' | 'clock' | 'guard' | 'log' | 'backup'>;
+export type UpkeepParts = Pick<Platform, 'rows' | 'clock' | 'guard' | 'log' | 'backup' | 'live'>;
 
 /** Its memory holds only what monitoring shows. Each deletion is decided by rows and by the marker. */
 export class BucketUpkeep {
   /** Why the last probe or collection failed. */
   failure: string | undefined;
-  /** The URL, if this server may be a copy, or the marker is missing or shows that a copy has used the prefix. */
+  /** The URL, if the marker is missing or shows that a copy has used the prefix. */
   dispute: string | undefined;
   readonly #bucket: ContentBucket;
   readonly #content: ContentStore;
@@ -80,22 +82,24 @@ export class BucketUpkeep {
 
   async #round(): Promise<void> {
     const { backup, log } = this.#parts;
-    // After a failure, renewing the lease shows whether the store takes writes again.
-    const isDue = performance.now() >= this.#nextCollection || this.failure !== undefined;
+    const isDue = performance.now() >= this.#nextCollection;
     const term = this.#term;
     try {
       if (isDue && term && !backup.isDrill()) await term.run(() => this.#collect(term));
-      else await this.#verify(false);
+      else await this.#verify();
       this.failure = undefined;
     } catch (error) {
-      if (this.#isStopped) return;
+      // The next collection writes the marker, which shows whether the store takes writes again.
+      this.#nextCollection = 0;
+      // The upkeep needs the database too, and the bucket must not be blamed for its outage.
+      if (this.#isStopped || (error instanceof StoreError && error.code === 'unavailable')) return;
       if (this.failure === undefined) log.error('the upkeep of the object bucket failed', { error });
       this.failure = error instanceof BucketError ? error.message : `its upkeep failed: ${messageOf(error)}`;
     }
   }
 
-  async #verify(renew: boolean): Promise<boolean> {
-    const isOwn = await this.#ownership.verify({ renew });
+  async #verify(check = this.#ownership.verify()): Promise<boolean> {
+    const isOwn = await check;
     this.dispute = isOwn ? undefined : this.#bucket.client.url;
     return isOwn;
   }
@@ -108,20 +112,22 @@ export class BucketUpkeep {
       const timer = setTimeout(resolve, PROBE_EVERY_MS);
       const answer = await Promise.race([copied, tick]).finally(() => clearTimeout(timer));
       if (typeof answer === 'boolean') return answer;
-      if (this.#isStopped || !(await this.#verify(false))) return false;
+      if (this.#isStopped || !(await this.#verify())) return false;
       this.failure = undefined;
     }
   }
 
   async #collect({ signal }: Term): Promise<void> {
-    const { rows, clock, guard } = this.#parts;
+    const { rows, clock, guard, live } = this.#parts;
     this.#nextCollection = performance.now() + COLLECT_EVERY_MS;
-    if (!(await this.#verify(true))) return;
+    if (!(await this.#verify(this.#ownership.renew(clock.now())))) return;
+    const { tag } = this.#ownership;
     for (const upload of await endedUploads(rows)) await dropParts(upload, { rows, content: this.#content });
-    const now = clock.now();
+    // A copy that was off for weeks must not find its grace period over, so the time stands still after a jump.
+    const now = await guard.trustedTime(clock.now());
+    const graceMs = live.current.objectsGraceDays * DAY_MS;
     const mayDelete = async () =>
-      (await this.#waitForBackups()) && !this.#isStopped && !signal.aborted && this.#verify(false);
-    if ((await guard.check(now)) === undefined)
-      await collectUnused({ bucket: this.#bucket, rows, now, mayDelete });
+      (await this.#waitForBackups()) && !this.#isStopped && !signal.aborted && this.#verify();
+    await collectUnused({ bucket: this.#bucket, rows, now, tag, graceMs, mayDelete });
   }
 }

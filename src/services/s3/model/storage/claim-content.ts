@@ -36,8 +36,8 @@ export async function claimFolder(rows: Rows, data: string): Promise<void> {
 }
 
 /**
- * Rejects with a BucketError that says what is wrong, unless the prefix is this server's or can become so. An outage of
- * a known bucket does not stop the start, because KMS does not need it.
+ * Rejects with a BucketError that says what is wrong, unless the prefix is this server's or can become so. A known bucket
+ * that is down or refuses requests does not stop the start, because KMS does not need it. The upkeep reports it.
  */
 export async function claimBucket(
   bucket: ContentBucket,
@@ -58,14 +58,11 @@ export async function claimBucket(
     await checkOwner(bucket, claim, ` This server last used ${claim.url} at ${claim.endpoint}.`);
     return ownership.record(claim, claim.previous, now);
   }
-  try {
-    const found = await readMarker(bucket.client);
-    if (found !== undefined && found.owner !== claim.owner)
-      throw refusal(`${claim.url} now belongs to another server. Restore a backup into an unused prefix.`);
-    await bucket.client.checkAccess();
-  } catch (error) {
-    if (!(error instanceof BucketError && error.code === 'unavailable')) throw error;
-  }
+  const found = await readMarker(bucket.client).catch((error: unknown) => {
+    if (!(error instanceof BucketError)) throw error;
+  });
+  if (found !== undefined && found.owner !== claim.owner)
+    throw refusal(`${claim.url} now belongs to another server. Restore a backup into an unused prefix.`);
 }
 
 async function checkOwner({ client }: ContentBucket, { owner }: Marker, hint = ''): Promise<void> {
