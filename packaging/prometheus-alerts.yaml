@@ -36,7 +36,7 @@ groups:
           severity: critical
         annotations:
           summary: The server has not finished starting.
-          description: Read its log. A large init file can take this long. Clients cannot connect until it is applied.
+          description: Its log says what it waits for, such as the database. A large init file can also take this long.
       - alert: LockholmDatabaseUnavailable
         expr: lockholm_problem{kind="DatabaseUnavailable"} == 1
         for: 1m
@@ -208,7 +208,7 @@ groups:
             database."
       - alert: LockholmSealSlotFailing
         expr: lockholm_problem{kind="SealSlotFailing"} == 1
-        for: 5m
+        for: 65m
         labels:
           severity: critical
         annotations:
@@ -248,8 +248,9 @@ groups:
           severity: critical
         annotations:
           summary: No checkpoints of the log are signed, so later changes to it could not be detected.
-          description: Run `lockholm audit verify`. If the journal or the database was changed or put back, treat it as an
-            intrusion. Restore a backup, or accept the journal as it is with `lockholm audit new-log`.
+          description: If `lockholm status` shows a full disk or an outage, fix that. Otherwise run `lockholm audit verify`. If
+            the journal or the database was changed or put back, treat it as an intrusion. Restore a backup, or accept
+            the journal as it is with `lockholm audit new-log`.
       - alert: LockholmWitnessDisagrees
         expr: lockholm_problem{kind="WitnessDisagrees"} == 1
         for: 0m
@@ -290,7 +291,7 @@ groups:
             is not authentic, and check whether the machine is overloaded.
       - alert: LockholmExternalKeyStoreFailing
         expr: lockholm_problem{kind="ExternalKeyStoreFailing"} == 1
-        for: 5m
+        for: 20m
         labels:
           severity: warning
         annotations:
@@ -322,9 +323,8 @@ groups:
           severity: warning
         annotations:
           summary: Nothing is deleted from the bucket, because another copy of this server may need its content.
-          description: The data folder was copied or moved, the machine was rebooted, or the marker in the bucket has changed.
-            Reads and writes are not affected. If no other copy will ever run again, run `lockholm storage claim` on
-            this server.
+          description: A copy of this server has used the prefix, or the marker in the bucket is gone. Reads and writes are not
+            affected. If no other copy will ever run again, run `lockholm storage claim` on this server.
       - alert: LockholmReplicationAsynchronous
         expr: lockholm_problem{kind="ReplicationAsynchronous"} == 1
         for: 30m
@@ -340,8 +340,8 @@ groups:
           severity: warning
         annotations:
           summary: A node has stopped sending heartbeats without shutting down, so fewer nodes serve the calls.
-          description: "`lockholm status` names its host and data folder. The problem ends when a node starts there, or after a
-            day. If you have replaced the node under another host name, silence the alert until then."
+          description: "`lockholm status` names its host and data folder. Start it again, or another in its place. The problem
+            also ends after a day."
       - alert: LockholmDiskLow
         expr: lockholm_problem{kind="DiskLow"} == 1
         for: 10m
@@ -381,7 +381,7 @@ groups:
             reload`. Only `attestation-roots` needs a restart.
       - alert: LockholmAuthenticationFailures
         expr: lockholm_problem{kind="AuthenticationFailures"} == 1
-        for: 0m
+        for: 10m
         labels:
           severity: warning
         annotations:
@@ -441,15 +441,15 @@ groups:
         annotations:
           summary: Approved actions have awaited review for more than 30 days.
           description: List them with `lockholm review`, and have a reviewer who took no part sign a finding on each.
-      - alert: LockholmClockInDoubt
-        expr: lockholm_problem{kind="ClockInDoubt"} == 1
+      - alert: LockholmClockJumped
+        expr: lockholm_problem{kind="ClockJumped"} == 1
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: Scheduled deletions are paused, because the clock jumped.
-          description: Compare the clock with another one. If it is wrong, correct it. If it is right, run `lockholm clock
-            acknowledge --yes`.
+          summary: The clock jumped by more than seven days, or the server was off that long. Locks and retention do not expire.
+          description: Compare the clock with another one. If it is wrong, correct it now, because scheduled deletions resume
+            seven days after the jump. If it is right, run `lockholm clock acknowledge --yes`.
       - alert: LockholmTilesLost
         expr: lockholm_problem{kind="TilesLost"} == 1
         for: 0m
