@@ -150,7 +150,7 @@ try {
   // One NBD request takes all space for content, and tags then take all space for rows.
   await callOperator(data, 'SetStorageLimit', { AccountId: GREEDY, Unlimited: true });
   const createVolume = async () => element(succeeded(await call('ec2:CreateVolume', ZONE)), 'volumeId');
-  const [filled = '', ...Resources] = await Promise.all(Array.from({ length: 161 }, createVolume));
+  const [filled = '', ...Resources] = await Promise.all(Array.from({ length: 151 }, createVolume));
   {
     using nbd = await attach(filled);
     assert.equal((await nbd.request(WRITE_ZEROES, 0, 2 ** 30, NO_HOLE)).error, ENOSPC);
