@@ -1,6 +1,9 @@
 import type { Command } from 'commander';
 import { registerConnect } from './volume/connect.ts';
+import { registerRevoke } from './volume/revoke.ts';
 
 export function registerVolume(program: Command): void {
-  registerConnect(program.command('volume').description('use block volumes: docs/use/volumes.md'));
+  const volume = program.command('volume').description('use block volumes: docs/use/volumes.md');
+  registerConnect(volume);
+  registerRevoke(volume);
 }

@@ -7,11 +7,16 @@ import type { Lease, VolumeStore } from './store/store.ts';
 export interface Attachment extends Lease {
   /** The id of the image, which is the name of the export. */
   readonly id: string;
-  /** The id of the attachment, which is the client's TLS identity. */
   readonly attachment: string;
-  readonly psk: Buffer;
   readonly cipher: SectorCipher;
-  readonly connections: Set<{ destroy(): unknown }>;
+  /** The open connections, each with the holder whose key it proved. */
+  readonly connections: Map<{ destroy(): unknown }, Holder>;
+}
+
+/** A client that may open an attachment. */
+export interface Holder {
+  readonly attachment: Attachment;
+  readonly psk: Buffer;
 }
 
 const MAX_ENDED = 100_000;
@@ -19,7 +24,9 @@ const MAX_ENDED = 100_000;
 export class Attachments {
   readonly #store: VolumeStore;
   readonly #current = new Map<string, Attachment>();
-  /** One front's `detach` can overtake another's `attach`. The oldest id comes first. */
+  /** The key is the holder's TLS identity. */
+  readonly #holders = new Map<string, Holder>();
+  /** One front's `detach` or `revoke` can overtake another's `attach`. The oldest id or identity comes first. */
   readonly #ended = new Set<string>();
 
   constructor(store: VolumeStore) {
@@ -30,40 +37,59 @@ export class Attachments {
     return [...this.#current.values()];
   }
 
-  find(attachment: string): Attachment | undefined {
-    return this.#current.get(attachment);
+  findHolder(identity: string): Holder | undefined {
+    return this.#holders.get(identity);
   }
 
-  async attach({ id, attachment, key, psk }: VolumeRequest<'attach'>): Promise<void> {
+  async attach({ id, attachment, key, holders }: VolumeRequest<'attach'>): Promise<void> {
     using unlessKept = new DisposableStack();
     const lease = unlessKept.use(await this.#store.lease(id));
     const cipher = cipherOf(lease.image.header, key);
     lease.image.requireWritable();
-    if (psk.length < 32 || psk.length > 64)
+    if (holders.some(({ psk }) => psk.length < 32 || psk.length > 64))
       throw new VolumeError('refused', 'a pre-shared key has 32 to 64 bytes');
     if (this.#ended.has(attachment)) throw new VolumeError('state', 'the attachment has ended');
-    const found = this.#current.get(attachment);
+    let found = this.#current.get(attachment);
     if (found === undefined) {
-      this.#current.set(attachment, {
-        ...lease,
-        id,
-        attachment,
-        cipher,
-        psk: Buffer.from(psk),
-        connections: new Set(),
-      });
+      found = { ...lease, id, attachment, cipher, connections: new Map() };
+      this.#current.set(attachment, found);
       unlessKept.move();
-    } else if (found.id === id && found.psk.length === psk.length) found.psk.set(psk);
-    else throw new VolumeError('exists', 'the attachment exists with another image or size of key');
+    } else if (found.id !== id) throw new VolumeError('exists', 'the attachment exists with another image');
+    for (const { identity, psk } of holders)
+      if (!this.#ended.has(identity)) this.#admit(found, identity, psk);
   }
 
   detach(attachment: string): void {
-    const [oldest = ''] = this.#ended.add(attachment);
-    if (this.#ended.size > MAX_ENDED) this.#ended.delete(oldest);
+    this.#markEnded(attachment);
     using found = this.#current.get(attachment);
     if (found === undefined) return;
     this.#current.delete(attachment);
-    for (const connection of found.connections) connection.destroy();
+    for (const [identity, holder] of this.#holders) if (holder.attachment === found) this.#drop(identity);
+  }
+
+  revoke(identity: string): void {
+    this.#markEnded(identity);
+    this.#drop(identity);
+  }
+
+  #admit(attachment: Attachment, identity: string, psk: Uint8Array): void {
+    const found = this.#holders.get(identity);
+    if (found === undefined) this.#holders.set(identity, { attachment, psk: Buffer.from(psk) });
+    else if (found.attachment === attachment && found.psk.length === psk.length) found.psk.set(psk);
+    else throw new VolumeError('exists', 'the identity exists with another attachment or size of key');
+  }
+
+  #drop(identity: string): void {
+    const found = this.#holders.get(identity);
+    if (found === undefined) return;
+    this.#holders.delete(identity);
+    for (const [connection, holder] of found.attachment.connections)
+      if (holder === found) connection.destroy();
     found.psk.fill(0);
+  }
+
+  #markEnded(name: string): void {
+    const [oldest = ''] = this.#ended.add(name);
+    if (this.#ended.size > MAX_ENDED) this.#ended.delete(oldest);
   }
 }

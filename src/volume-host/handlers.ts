@@ -15,7 +15,7 @@ const BLOCKS_PER_COPY = 32;
 
 type ImageHandlers = Omit<
   Handlers<typeof toVolumeHost>,
-  'remove' | 'attach' | 'detach' | 'status' | 'identify' | `${string}Manifest${string}`
+  'remove' | 'attach' | 'detach' | 'revoke' | 'status' | 'identify' | `${string}Manifest${string}`
 >;
 
 export function imageHandlers(store: VolumeStore, order: WriteOrder): ImageHandlers {

@@ -84,9 +84,17 @@ function hostRoutes(
       return {};
     },
     async attach(request) {
-      await server.listen();
-      await attachments.attach(request);
-      return server.address;
+      try {
+        await server.listen();
+        await attachments.attach(request);
+        return server.address;
+      } finally {
+        for (const { psk } of request.holders) psk.fill(0);
+      }
+    },
+    revoke({ identity }) {
+      attachments.revoke(identity);
+      return {};
     },
     detach({ attachment }) {
       attachments.detach(attachment);
@@ -112,7 +120,7 @@ function hostRoutes(
   });
 }
 
-const KEY_FIELDS = ['key', 'sourceKey', 'targetKey', 'psk'];
+const KEY_FIELDS = ['key', 'sourceKey', 'targetKey'];
 const COLLECT_MS = 2_000;
 let collection: NodeJS.Timeout | undefined;
 

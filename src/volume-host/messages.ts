@@ -93,11 +93,17 @@ export const toVolumeHost = {
   ),
 
   /**
-   * Exports a writable image over NBD under its id, to clients with the TLS identity `attachment` and the pre-shared
-   * key `psk` (32 to 64 bytes). Returns the listener's address. A repetition replaces `psk` for new connections. A
-   * restart of the host ends all attachments.
+   * Exports a writable image over NBD under its id, to clients with the TLS identity and the pre-shared key (32 to 64
+   * bytes) of one of `holders`. Returns the listener's address. A repetition adds holders, and replaces their keys for
+   * new connections. A restart of the host ends all attachments.
    */
-  attach: define(15, struct({ id, attachment: id, key, psk: bytes }), struct({ host: text, port: u32 })),
+  attach: define(
+    15,
+    struct({ id, attachment: id, key, holders: list(struct({ identity: id, psk: bytes })) }),
+    struct({ host: text, port: u32 }),
+  ),
+  /** Closes the connections of one holder, and drops its key. A delayed `attach` does not admit this identity again. */
+  revoke: define(24, struct({ identity: id }), empty),
   /** Closes the connections and drops the keys. A delayed `attach` of this attachment then fails with `state`. */
   detach: define(16, struct({ attachment: id }), empty),
   /** `port` is 0 before the first attachment. `problems` are for the operator. Counters begin at the host's start. */

@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { test } from 'node:test';
-import { deriveBlocks } from '../../src/core/kdf.ts';
 import { openUnverifiedRows } from '../../src/platform/database/sqlite/inspect.ts';
 import { storePath } from '../../src/platform/files/data-files.ts';
 import { listDisks } from '../../src/services/ec2/index.ts';
+import { presharedKeyOf } from '../../src/services/ec2/key-holders.ts';
 import { until } from '../backup/site.ts';
 import { OTHER } from '../ebs/site.ts';
 import { element, policyOf } from '../support/any-service.ts';
@@ -32,6 +32,14 @@ import {
   site,
   ZONE,
 } from './target.ts';
+
+const as = ({ accessKeyId, secretAccessKey }: { accessKeyId: string; secretAccessKey: string }) => ({
+  AWS_ENDPOINT_URL: site.server().endpoint,
+  AWS_REGION: 'us-east-1',
+  AWS_ACCESS_KEY_ID: accessKeyId,
+  AWS_SECRET_ACCESS_KEY: secretAccessKey,
+  HOME: site.path('home'),
+});
 
 test('another account reaches no volume, and a shared snapshot only with its key and while it is shared', async () => {
   const VolumeId = await site.newVolume({ SnapshotId: secret });
@@ -127,12 +135,49 @@ test('each way to the content needs its KMS permission, even while the owner has
   }
 });
 
+test('the right to attach does not open a volume that is attached, and the command names what is missing', async () => {
+  const VolumeId = await site.newVolume();
+  await ec2('AttachVolume', attachment(VolumeId));
+  for (const action of ['lockholm:*', 'ec2:AttachVolume']) {
+    const { credentials = assert.fail() } = await denied(action);
+    const { code, stderr } = await lockholm(['volume', 'connect', VolumeId], { env: as(credentials) });
+    assert.equal(code, 1);
+    assert.match(stderr, action === 'lockholm:*' ? /lockholm:GetVolumeConnection/ : /ec2:AttachVolume/);
+  }
+});
+
+test('a revoked key stays ended after a restart, and other holders keep theirs', async () => {
+  const VolumeId = await site.newVolume(encrypted);
+  await ec2('AttachVolume', attachment(VolumeId));
+  const [user, Principal] = [await site.newUser('leaver'), 'arn:aws:iam::000000000000:user/leaver'];
+  const [owners, leavers] = [await connection(VolumeId), await connection(VolumeId, user)];
+  assert.notDeepEqual(leavers.psk, owners.psk);
+  using kept = await NbdClient.open(owners);
+  using ended = await NbdClient.open(leavers);
+  const access = async () =>
+    JSON.stringify(await site.operator('ListAccess', { Action: 'ec2:AttachVolume', Subject: VolumeId }));
+  await site.call('iam:DeleteUserPolicy', { UserName: 'leaver', PolicyName: 'all' });
+  assert.match(await access(), /leaver/);
+  await refused('lockholm:RevokeVolumeConnection', { VolumeId, Principal }, await denied('lockholm:Revoke*'));
+  const { credentials = assert.fail() } = await site.newUser('revoker');
+  const revoked = await lockholm(['volume', 'revoke', VolumeId, Principal], { env: as(credentials) });
+  assert.equal(revoked.code, 0, revoked.stderr);
+  await assert.rejects(ended.read(0, 1), /closed/);
+  await kept.read(0, 1);
+  assert.doesNotMatch(await access(), /leaver/);
+  assert.match(await outcome('lockholm:RevokeVolumeConnection', { VolumeId, Principal }), /NotFound/);
+  await site.use('data');
+  const again = await connection(VolumeId);
+  assert.deepEqual(again.psk, owners.psk);
+  await assert.rejects(NbdClient.open({ ...leavers, port: again.port }));
+});
+
 test('the custody report counts a user who may only create grants for EC2, because that user can read', async () => {
   const VolumeId = await site.newVolume({ SnapshotId: secret });
   const Condition = { Bool: { 'kms:GrantIsForAWSResource': false } };
   const user = await site.newUser(
     'grantor',
-    { Action: undefined, NotAction: ['ec2:AttachVolume', 'kms:CreateGrant'] },
+    { Action: undefined, NotAction: ['ec2:AttachVolume', 'lockholm:GetVolumeConnection', 'kms:CreateGrant'] },
     { Action: 'kms:CreateGrant', Condition },
   );
   const level = async () => {
@@ -168,11 +213,8 @@ test(
     const given = await connection(VolumeId);
     await site.use('data');
     using rows = openUnverifiedRows(storePath(site.path('data')));
-    const salt = Buffer.from(
-      (await listDisks(rows)).find(({ id }) => id === VolumeId)?.attachment?.salt ?? assert.fail(),
-      'base64',
-    );
-    assert.notDeepEqual(deriveBlocks(salt, 'lockholm/volume-attachment/1', salt, 1), given.psk);
+    const stored = (await listDisks(rows)).find(({ id }) => id === VolumeId)?.attachment ?? assert.fail();
+    assert.notDeepEqual(presharedKeyOf(Buffer.from(stored.salt, 'base64'), stored, 0), given.psk);
     assert.deepEqual((await connection(VolumeId)).psk, given.psk);
   },
 );

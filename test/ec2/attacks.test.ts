@@ -50,7 +50,7 @@ test('a late export of a detached volume is ended, even on a host that has forgo
   const call = async (name: string) => sent.push(name);
   const volumeHost = { call, callIf: (_: unknown, name: string) => call(name) };
   const attachments = new Attachments({ rows, volumeHost } as unknown as Ec2);
-  const ended = { id: 'attach-1', salt: '' } as Attachment;
+  const ended = { id: 'attach-1', salt: '', keyHolders: ['ana'] } as unknown as Attachment;
   await assert.rejects(attachments.serve(volumes[0] ?? assert.fail(), ended, Buffer.alloc(64)), {
     code: 'state',
   });
@@ -65,7 +65,12 @@ function recordingHost(reply: object = {}) {
     (await isDue()) ? call(name) : undefined;
   return { sent, call, callIf };
 }
-const attachment = { id: 'attach-1', salt: '', state: 'attached' } as Attachment;
+const attachment = {
+  id: 'attach-1',
+  salt: '',
+  state: 'attached',
+  keyHolders: ['ana'],
+} as unknown as Attachment;
 
 test('a former leader exports nothing, and no node exports what was detached', async (t) => {
   const { rows, volumes } = await withVolumes(t, 1, { attachment });
@@ -76,6 +81,17 @@ test('a former leader exports nothing, and no node exports what was detached', a
   await assert.rejects(attachments.serve(volume, attachment, Buffer.alloc(64), ended), /deposed/);
   await assert.rejects(attachments.serve(volume, { ...attachment, id: 'attach-0' }, Buffer.alloc(64)));
   assert.deepEqual(volumeHost.sent, ['detach']);
+});
+
+test('a late export does not give a restarted host a key that was revoked meanwhile', async (t) => {
+  const { rows, volumes } = await withVolumes(t, 1, { attachment: { ...attachment, revoked: [0] } });
+  const volumeHost = recordingHost();
+  const attachments = new Attachments({ rows, volumeHost } as unknown as Ec2);
+  await assert.rejects(
+    attachments.serve(volumes[0] ?? assert.fail(), attachment, Buffer.alloc(64)),
+    /revoked/,
+  );
+  assert.deepEqual(volumeHost.sent, []);
 });
 
 test('the leader does not end an attachment that another node has just made', async (t) => {

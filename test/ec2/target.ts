@@ -41,7 +41,7 @@ export const tagged = (ResourceType: string, Key = 'team') => ({
   TagSpecifications: [{ ResourceType, Tags: [{ Key, Value: 'red' }] }],
 });
 
-export async function connection(VolumeId: string) {
-  const given = JSON.parse(succeeded(await site.call('lockholm:GetVolumeConnection', { VolumeId })));
+export async function connection(VolumeId: string, as?: S3Options) {
+  const given = JSON.parse(succeeded(await site.call('lockholm:GetVolumeConnection', { VolumeId }, as)));
   return { port: given.Port, identity: given.Identity, psk: Buffer.from(given.PreSharedKey, 'hex') };
 }

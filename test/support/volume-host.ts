@@ -58,7 +58,12 @@ export async function listPoolFiles(volumes: string): Promise<readonly string[]>
 /** Returns what an NBD client needs to connect. */
 export async function attachImage(client: VolumeClient, id: string, key: Buffer | undefined) {
   const [identity, psk] = [randomUUID(), randomBytes(32)];
-  const { port } = await client.call('attach', { id, attachment: identity, key, psk });
+  const { port } = await client.call('attach', {
+    id,
+    attachment: identity,
+    key,
+    holders: [{ identity, psk }],
+  });
   return { id, key, port, identity, psk };
 }
 

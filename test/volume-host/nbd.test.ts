@@ -127,7 +127,7 @@ test('a key lists and opens only its own volume', async () => {
 for (const message of ['detach', 'remove'] as const)
   test(`${message} closes all connections, and a delayed attach does not revive the key`, async () => {
     const volume = await newVolume(client, SIZE);
-    const request = { ...volume, attachment: volume.identity };
+    const request = { ...volume, attachment: volume.identity, holders: [volume] };
     using open = await NbdClient.open(volume);
     using negotiating = await NbdClient.secure(volume);
     await client.call('attach', request);
@@ -143,6 +143,21 @@ for (const message of ['detach', 'remove'] as const)
     });
     await assert.rejects(NbdClient.open(volume));
   });
+
+test('revoke closes the connections of one holder, and a delayed attach does not revive its key', async () => {
+  const first = await newVolume(client, SIZE);
+  const second = { ...first, identity: `${first.identity}-2`, psk: Buffer.alloc(32, 2) };
+  const request = { ...first, attachment: first.identity, holders: [first, second] };
+  await client.call('attach', request);
+  await assert.rejects(NbdClient.open({ ...second, psk: first.psk }));
+  using kept = await NbdClient.open(first);
+  using ended = await NbdClient.open(second);
+  await client.call('revoke', second);
+  await assert.rejects(ended.read(0, 1), /closed/);
+  await client.call('attach', request);
+  await assert.rejects(NbdClient.open(second));
+  await kept.read(0, 1);
+});
 
 test('an attachment has at most 16 connections', async () => {
   const volume = await newVolume(client, SIZE);

@@ -60,8 +60,9 @@ async function serve(id: string, path: string, options: Options): Promise<void> 
     else describe(id, path, options);
     await watching;
     if (stop.signal.aborted) return;
-    if (clients.size > 0) throw new Failure(`${id} was detached while it was in use.`);
-    printNotice(`${id} was detached.`);
+    if (clients.size > 0)
+      throw new Failure(`${id} was detached while it was in use, or your key was revoked.`);
+    printNotice(`${id} was detached, or your key was revoked.`);
   } finally {
     stop.abort();
     server.close();

@@ -85,7 +85,7 @@ export class Link {
   }
 
   /**
-   * Updates the address, and returns whether the attachment still exists. A later attachment is never used, because
+   * Updates the address, and returns whether the key is still valid. A later key or attachment is never used, because
    * another machine or a restore may have changed the volume in between.
    */
   async #refresh(): Promise<boolean> {

@@ -525,6 +525,15 @@ export interface ReportCustodyResponse {
   readonly Signature?: string | undefined;
 }
 
+export interface RevokeVolumeConnectionRequest {
+  readonly VolumeId: string;
+  readonly Principal: string;
+}
+
+export interface RevokeVolumeConnectionResponse {
+  readonly Pending: boolean;
+}
+
 const name: Shape = { type: 'string', min: 1, max: 2048 };
 
 const flag: Shape = { type: 'boolean' };
@@ -1267,6 +1276,18 @@ const reportCustodyResponse: StructureShape = {
   required: ['Report'],
 };
 
+const revokeVolumeConnectionRequest: StructureShape = {
+  type: 'structure',
+  members: { VolumeId: connectionName, Principal: ageRecipient },
+  required: ['VolumeId', 'Principal'],
+};
+
+const revokeVolumeConnectionResponse: StructureShape = {
+  type: 'structure',
+  members: { Pending: flag },
+  required: ['Pending'],
+};
+
 export const operations = {
   AskCustody: op<AskCustodyRequest, AskCustodyResponse>('AskCustody', askCustodyRequest, askCustodyResponse),
   CompareEncryption: op<CompareEncryptionRequest, CompareEncryptionResponse>(
@@ -1367,5 +1388,10 @@ export const operations = {
     'ReportCustody',
     reportCustodyRequest,
     reportCustodyResponse,
+  ),
+  RevokeVolumeConnection: op<RevokeVolumeConnectionRequest, RevokeVolumeConnectionResponse>(
+    'RevokeVolumeConnection',
+    revokeVolumeConnectionRequest,
+    revokeVolumeConnectionResponse,
   ),
 } as const;

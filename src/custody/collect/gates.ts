@@ -7,7 +7,7 @@ import type { Role, User } from '../../platform/auth/directory/entity.ts';
 import type { FixedKeys } from '../../platform/auth/policy/bounds.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { type Effect, effectsByAction } from '../../platform/service/effects.ts';
-import type { Disk } from '../../services/ec2/index.ts';
+import { type Disk, holdersOf } from '../../services/ec2/index.ts';
 import { services } from '../../services/index.ts';
 import { arnOf, fixedKeyValues, type GrantRecord, Grants, type KeyRecord } from '../../services/kms/index.ts';
 import { bucketArn, isBlocked, objectArn, policyReach, type StoredBucket } from '../../services/s3/index.ts';
@@ -29,7 +29,7 @@ export interface Gate {
   readonly policy?: string | undefined;
   /** The keys are the account id or the unique id in the name of the grantee. */
   readonly grants?: ReadonlyMap<string, readonly GrantRecord[]>;
-  /** The ARNs of the users and roles that have a volume's connection key, which no policy can take back. */
+  /** The ARNs of the users and roles that have a connection key of a volume, which no policy can take back. */
   readonly holders?: readonly string[];
   readonly keys?: FixedKeys;
   /** Whether only callers of its own account can pass, whatever the policy says. */
@@ -140,8 +140,7 @@ export function diskGate({ kind, arn, account, sharedWith, attachment }: Disk, a
     account,
     attempts: [...attempts('reads', action ? [action] : undefined), ...attempts('resource')],
     policy: Statement.length > 0 ? JSON.stringify({ Version: '2012-10-17', Statement }) : undefined,
-    holders:
-      (action === undefined || actions('reads').includes(action) ? attachment?.keyHolders : undefined) ?? [],
+    holders: action === undefined || actions('reads').includes(action) ? holdersOf(attachment) : [],
     admitsOwner: true,
   };
 }

@@ -188,7 +188,7 @@ function compileGatePolicy({ kind, policy }: Gate): GatePolicy {
 
 function holderStep({ name }: PrincipalNode, { arn, holders }: Gate): AccessStep | undefined {
   if (!holders?.includes(name)) return undefined;
-  const conditions = ['if it kept the connection key, until the volume is detached'];
+  const conditions = ['if it kept the connection key, until that is revoked or the volume is detached'];
   return { from: name, to: arn, action: '', effect: 'reads', permits: [], conditions, isCertain: false };
 }
 

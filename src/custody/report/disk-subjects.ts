@@ -1,7 +1,7 @@
 /** Volumes and snapshots as subjects of the report. */
 
 import type { Rows } from '../../platform/database/rows-contract.ts';
-import { type Disk, findDisk } from '../../services/ec2/index.ts';
+import { type Disk, findDisk, holdersOf } from '../../services/ec2/index.ts';
 import { bucketTable } from '../../services/s3/index.ts';
 import type { Collected } from '../collect/collector.ts';
 import { protectionOf } from '../collect/disks.ts';
@@ -66,12 +66,12 @@ export function diskNotes(
   const wasClear =
     !materials.includes(UNENCRYPTED) &&
     factsOfKind(facts.facts, 'object').some(({ material }) => material === UNENCRYPTED);
-  const holders = disk.attachment?.keyHolders ?? [];
+  const holders = holdersOf(disk.attachment);
   return [
     ...open,
     ...(holders.length > 0
       ? [
-          `Its connection key was given to ${namesOf(holders)}. That key works until the volume is detached, whatever the policies say.`,
+          `A connection key was given to ${namesOf(holders)}. It works until lockholm volume revoke ends it or the volume is detached, whatever the policies say.`,
         ]
       : []),
     ...about(

@@ -5,7 +5,6 @@
 
 import { messageOf, ServiceError } from '../../core/errors.ts';
 import { assertDefined } from '../../core/ids.ts';
-import { deriveBlocks } from '../../core/kdf.ts';
 import { takeRandom } from '../../core/random-pool.ts';
 import { exponentialBackoff } from '../../core/retry.ts';
 import { coalesceRuns } from '../../platform/database/coalesce-runs.ts';
@@ -18,6 +17,7 @@ import type { ServiceCall } from '../../platform/service/operation.ts';
 import type { Platform } from '../../platform/service/platform.ts';
 import { VolumeError } from '../../volume-host/errors.ts';
 import { type Named, scheduleFor, sourceImageOf } from './cleanup.ts';
+import { identityOf, presharedKeyOf, validKeys } from './key-holders.ts';
 import { openKey, retireGrants } from './keys.ts';
 import { arnOf, findVolume } from './resources.ts';
 import {
@@ -97,36 +97,51 @@ export class Attachments {
   }
 
   /**
-   * Exports a committed attachment, unless it is exported already. Returns its address and pre-shared key. With `term`,
-   * it rejects once another node leads.
+   * Exports a committed attachment, unless it is exported already. Returns its address. With `term`, it rejects once
+   * another node leads.
    */
   async serve(volume: Named, attachment: Attachment, key: Uint8Array | undefined, term?: Term) {
     const { rows, volumeHost, peers } = this.#platform;
     const { id } = volume;
-    const salt = Buffer.from(attachment.salt, 'base64');
     const secret = key ?? (await this.#secretOf(attachment));
-    const psk = deriveBlocks(secret, 'lockholm/volume-attachment/1', salt, 1);
-    const isAttached = async (): Promise<boolean> => {
+    const numbers = validKeys(attachment);
+    using erasing = new DisposableStack();
+    const holders = numbers.map((number) => ({
+      identity: identityOf(attachment, number),
+      psk: erasing.adopt(presharedKeyOf(secret, attachment, number), (psk) => psk.fill(0)),
+    }));
+    const findCurrent = async (): Promise<Attachment | undefined> => {
       await term?.confirm();
       await peers?.catchUp();
       const current = (await findVolume(rows, volume, id))?.value.attachment;
-      return current?.id === attachment.id && current.state === 'attached';
+      return current?.id === attachment.id && current.state === 'attached' ? current : undefined;
+    };
+    const isDue = async (): Promise<boolean> => {
+      const current = await findCurrent();
+      if (current?.revoked?.some((number) => numbers.includes(number)))
+        throw new VolumeError('unavailable', 'a connection key was revoked meanwhile');
+      return current !== undefined;
     };
     // Without its source, the copy of a former leader cannot refill blocks that the client has trimmed.
     if (peers !== undefined) await volumeHost.call('remove', { id: sourceImageOf(id) });
-    // A host that has restarted does not know which attachments have ended.
-    const address = await volumeHost.callIf(isAttached, 'attach', {
+    // A host that has restarted does not know which attachments have ended, or which keys were revoked.
+    const address = await volumeHost.callIf(isDue, 'attach', {
       id,
       attachment: attachment.id,
       key,
-      psk,
+      holders,
     });
-    if (address === undefined || !(await isAttached())) {
+    if (address === undefined || !(await findCurrent())) {
       await volumeHost.call('detach', { attachment: attachment.id });
       throw new VolumeError('state', 'the attachment has ended');
     }
     this.#failures.delete(id);
-    return { ...address, psk };
+    return address;
+  }
+
+  /** Returns one pre-shared key of an attachment. */
+  async presharedKey(attachment: Attachment, number: number, key: Uint8Array | undefined): Promise<Buffer> {
+    return presharedKeyOf(key ?? (await this.#secretOf(attachment)), attachment, number);
   }
 
   /**
@@ -144,7 +159,7 @@ export class Attachments {
     await this.settle(volume).catch(() => undefined);
   }
 
-  /** Completes the growth or detachment that a volume's row records. */
+  /** Completes the growth, revocation or detachment that a volume's row records. */
   settle(name: Named): Promise<void> {
     const { rows, volumeHost, clock } = this.#platform;
     return retryConflicts(async () => {
@@ -165,6 +180,13 @@ export class Attachments {
           ),
         );
         this.#failures.delete(id);
+        await this.settle(name);
+      } else if (attachment?.revoking?.length) {
+        for (const number of attachment.revoking)
+          await volumeHost.call('revoke', { identity: identityOf(attachment, number) });
+        await rows.commit(
+          volumeTable.update(found, { ...found.value, attachment: { ...attachment, revoking: [] } }),
+        );
         await this.settle(name);
       } else if (modification && modification.ended === undefined && detached.state === 'ready') {
         await volumeHost.call('grow', { id, size: size * GIB });
@@ -205,7 +227,7 @@ export class Attachments {
     const missing = new Set<string>();
     for await (const { value } of scanAll(rows, volumeTable, '')) {
       if (value.attachment?.state !== 'attached') continue;
-      // A rotation of the seal changes the pre-shared key of an unencrypted volume, and the host outlasts it.
+      // A rotation of the seal changes the pre-shared keys of an unencrypted volume, and the host outlasts it.
       if (unclaimed.delete(value.attachment.id) && value.dataKey !== undefined) continue;
       missing.add(value.id);
       await this.#reattach(value, value.attachment, term);
@@ -221,7 +243,7 @@ export class Attachments {
       if (backup.isSuspended(volume.account)) throw new Error('The account is suspended.');
       if (volume.state !== 'ready') throw new Error('The volume has no content.');
       using key = await openKey(this.#platform, volume.dataKey, arnOf(volume));
-      (await this.serve(volume, attachment, key.bytes, term)).psk.fill(0);
+      await this.serve(volume, attachment, key.bytes, term);
     } catch (error) {
       const reason = messageOf(error);
       if (this.#failures.get(volume.id) !== reason)

@@ -1,57 +1,107 @@
-/** GetVolumeConnection, an operation of the `lockholm` service. */
+/** GetVolumeConnection and RevokeVolumeConnection, which are operations of the `lockholm` service. */
 
 import { ServiceError } from '../../core/errors.ts';
 import type * as model from '../../core/shapes/lockholm.ts';
 import { principalArnOf } from '../../platform/auth/principal-of.ts';
 import type { Stored } from '../../platform/database/rows-contract.ts';
-import { operationsOf } from '../../platform/service/operation.ts';
+import { operationsOf, type Resolver } from '../../platform/service/operation.ts';
 import { VolumeError } from '../../volume-host/errors.ts';
 import type { Ec2 } from './ec2.ts';
 import { incorrectState, rethrowForClient } from './errors.ts';
+import { holdersOf, identityOf, keyNumberOf } from './key-holders.ts';
 import { openKey, requireRightToGrant } from './keys.ts';
 import { recordRead } from './provenance.ts';
-import { arnOf } from './resources.ts';
-import { onAttachment } from './rules/targets.ts';
+import { arnOf, findVolume, volumeResource } from './resources.ts';
+import { onAttachment, volumeTarget } from './rules/targets.ts';
 import { type VolumeRecord, volumeTable } from './tables.ts';
 
-const MAX_KEY_HOLDERS = 100;
+const MAX_KEYS = 100;
+const operation = operationsOf<typeof model, { readonly ec2: Ec2 }>();
 
 const notAttached = (id: string) =>
   incorrectState(`Volume '${id}' is not attached. Attach it first, with aws ec2 attach-volume.`);
 
-/** The pre-shared key gives access to the plaintext, so the caller needs every permission that attaching needs. */
-export const getVolumeConnection = operationsOf<typeof model, { readonly ec2: Ec2 }>()(
-  'GetVolumeConnection',
-  {
-    on: (input, call, { ec2 }) => onAttachment(input, call, ec2, 'ec2:AttachVolume'),
-    // It adds no action to those of EC2.
-    actions: [],
-    accepts: 'all',
-    audit: ['VolumeId'],
-    readOnly: false,
-    async run(_input, call, found: Stored<VolumeRecord>, { ec2 }) {
-      const { id, attachment, dataKey } = found.value;
-      if (attachment?.state !== 'attached') throw notAttached(id);
-      if (dataKey) await requireRightToGrant(ec2, call.caller, dataKey);
-      const keyHolders = [...new Set([...attachment.keyHolders, principalArnOf(call.caller)])];
-      if (keyHolders.length > MAX_KEY_HOLDERS)
-        throw new ServiceError(
-          'LimitExceededException',
-          `${MAX_KEY_HOLDERS} principals have the key of this attachment. Detach the volume and attach it again.`,
-        );
-      using key = await openKey(ec2, dataKey, arnOf(found.value));
-      const { host, port, psk } = await ec2.attachments
-        .serve(found.value, attachment, key.bytes)
-        .catch((error: unknown) => {
-          if (error instanceof VolumeError && error.code === 'state') throw notAttached(id);
-          return rethrowForClient(error);
-        });
-      recordRead(call, found.value);
-      await call.commit(
-        volumeTable.update(found, { ...found.value, attachment: { ...attachment, keyHolders } }),
+type OnVolume = Resolver<{ readonly VolumeId: string }, Stored<VolumeRecord>, { readonly ec2: Ec2 }>;
+
+const onVolume: OnVolume = async ({ VolumeId }, call, { ec2 }, action) => {
+  const found = await findVolume(ec2.rows, call, VolumeId);
+  return {
+    resolved: () => volumeResource.require(found, VolumeId),
+    targets: [volumeTarget(action, call, VolumeId, found?.value)],
+  };
+};
+
+/** The operation's own action is authorised against the volume alone, which is the first target of attaching. */
+const onConnection: OnVolume = async (input, call, { ec2 }, action) => {
+  const { resolved, targets } = await onAttachment(input, call, ec2, 'ec2:AttachVolume');
+  return { resolved, targets: [...targets.slice(0, 1).map((volume) => ({ ...volume, action })), ...targets] };
+};
+
+/**
+ * The pre-shared key gives access to the plaintext of a volume that another machine may be using. So the caller needs
+ * this action as well as every permission that attaching needs.
+ */
+export const getVolumeConnection = operation('GetVolumeConnection', {
+  on: onConnection,
+  accepts: 'all',
+  audit: ['VolumeId'],
+  readOnly: false,
+  async run(_input, call, found, { ec2 }) {
+    const { id, attachment: before, dataKey } = found.value;
+    if (before?.state !== 'attached') throw notAttached(id);
+    if (dataKey) await requireRightToGrant(ec2, call.caller, dataKey);
+    const holder = principalArnOf(call.caller);
+    const number = keyNumberOf(before, holder) ?? before.keyHolders.length;
+    if (number >= MAX_KEYS)
+      throw new ServiceError(
+        'LimitExceededException',
+        `This attachment has had ${MAX_KEYS} connection keys. Detach the volume and attach it again.`,
       );
-      const Host = host === '0.0.0.0' || host === '::' ? ec2.volumeHost.machine : host;
-      return { Host, Port: port, ExportName: id, Identity: attachment.id, PreSharedKey: psk.toString('hex') };
-    },
+    const isNew = number === before.keyHolders.length;
+    const attachment = isNew ? { ...before, keyHolders: [...before.keyHolders, holder] } : before;
+    using key = await openKey(ec2, dataKey, arnOf(found.value));
+    // Concurrent callers export the same new key, but only the one whose commit succeeds receives it.
+    const { host, port } = await ec2.attachments
+      .serve(found.value, attachment, key.bytes)
+      .catch((error: unknown) => {
+        if (error instanceof VolumeError && error.code === 'state') throw notAttached(id);
+        return rethrowForClient(error);
+      });
+    const psk = await ec2.attachments.presharedKey(attachment, number, key.bytes);
+    recordRead(call, found.value);
+    await call.commit(volumeTable.update(found, { ...found.value, attachment }));
+    return {
+      Host: host === '0.0.0.0' || host === '::' ? ec2.volumeHost.machine : host,
+      Port: port,
+      ExportName: id,
+      Identity: identityOf(attachment, number),
+      PreSharedKey: psk.toString('hex'),
+    };
   },
-);
+});
+
+/** Ends the key and the connections of one holder. A job completes that if the volume host cannot be reached. */
+export const revokeVolumeConnection = operation('RevokeVolumeConnection', {
+  on: onVolume,
+  accepts: 'all',
+  audit: ['VolumeId', 'Principal'],
+  readOnly: false,
+  async run({ Principal }, call, found, { ec2 }) {
+    const { id, attachment } = found.value;
+    if (attachment?.state !== 'attached') throw notAttached(id);
+    const number = keyNumberOf(attachment, Principal);
+    if (number === undefined)
+      throw new ServiceError(
+        'NotFoundException',
+        `${Principal} has no key to revoke. The holders are: ${holdersOf(attachment).join(', ') || 'none'}.`,
+      );
+    const { revoked = [], revoking = [] } = attachment;
+    const volume = {
+      ...found.value,
+      attachment: { ...attachment, revoked: [...revoked, number], revoking: [...revoking, number] },
+    };
+    await ec2.attachments.commitAndSettle(call, volume, volumeTable.update(found, volume));
+    const settled = (await findVolume(ec2.rows, call, id))?.value.attachment;
+    return { Pending: settled?.revoking?.includes(number) ?? false };
+  },
+});

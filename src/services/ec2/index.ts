@@ -69,10 +69,11 @@ export const ec2Service = defineService({
 
 export { release, scheduleFor, Undo } from './cleanup.ts';
 export { claimToken } from './client-token.ts';
-export { getVolumeConnection } from './connection.ts';
+export { getVolumeConnection, revokeVolumeConnection } from './connection.ts';
 export { type Disk, findDisk, listDisks, settleRestoredDisks } from './disks.ts';
 export type { Ec2 } from './ec2.ts';
 export { admitHost, hasVolumeHost, replaceHost, volumeMachines } from './host-record.ts';
+export { holdersOf } from './key-holders.ts';
 export { chooseKey, contextOf, resolveKey } from './keys.ts';
 export { newImage } from './new-image.ts';
 export { recordRead, UNKNOWN_POOL } from './provenance.ts';

@@ -55,19 +55,23 @@ export interface ImageRecord extends AccountRegion {
 }
 
 export interface Attachment {
-  /** It is new for each AttachVolume, and is the client's identity in TLS. */
+  /** It is new for each AttachVolume. */
   readonly id: string;
   readonly instanceId: string;
   readonly device: string;
   readonly time: number;
   readonly state: 'attached' | 'detaching';
-  /** The pre-shared key is derived from these random bytes, in base64, and the data key or a secret of the engine. */
+  /** The pre-shared keys are derived from these random bytes, in base64, and the data key or a secret of the engine. */
   readonly salt: string;
   readonly grants: readonly Grant[];
   /** The id of its row in `slotTable`. */
   readonly slot: string;
-  /** The ARNs of the users and roles that have fetched the pre-shared key. */
+  /** The ARN of the user or role that each pre-shared key was given to. The list only grows: see key-holders.ts. */
   readonly keyHolders: readonly string[];
+  /** The numbers of the keys that were revoked. They are never exported again. */
+  readonly revoked?: readonly number[];
+  /** Those of `revoked` that the volume host may still accept. */
+  readonly revoking?: readonly number[];
 }
 
 /** These values are stored and reported, but do not change how fast a volume is. */

@@ -8,7 +8,7 @@ import { defineService } from '../../platform/service/definition.ts';
 import type { Platform } from '../../platform/service/platform.ts';
 import { noResource } from '../../platform/service/resolvers.ts';
 import { cloudTrailService } from '../cloudtrail/index.ts';
-import { ec2Service, getVolumeConnection } from '../ec2/index.ts';
+import { ec2Service, getVolumeConnection, revokeVolumeConnection } from '../ec2/index.ts';
 import { getAccountLaw, putAccountLaw } from './account-law.ts';
 import { getAccountUsage } from './account-usage.ts';
 import { countEvents, listEvents } from './events.ts';
@@ -91,6 +91,7 @@ export const lockholmService = defineService({
     listOperatorActions,
     listOrders,
     getVolumeConnection,
+    revokeVolumeConnection,
     question('AskCustody', ['Who', 'Subject', 'Stopped', 'WhatIf', 'SetUp']),
     question('CompareEncryption', ['SetUp']),
     question('DescribeCustody', ['Subject', 'Stopped', 'WhatIf']),
@@ -117,8 +118,9 @@ export const lockholmService = defineService({
     GetCustodianRules: 'none',
     ListOperatorActions: 'none',
     ListOrders: 'none',
-    // The operation is authorised as ec2:AttachVolume, so this action gives nothing.
+    // The operation needs ec2:AttachVolume too, which is counted as reading, so this action gives nothing alone.
     GetVolumeConnection: 'none',
+    RevokeVolumeConnection: 'none',
     // The link's session is the caller's own credential in another form: it has the same rights, and ends with it.
     CreateSignInLink: 'none',
     RedeemSignInLink: 'none',

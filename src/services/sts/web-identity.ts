@@ -93,14 +93,24 @@ export class WebIdentityVerifier {
   }
 }
 
-/** Returns the claims by the names in condition keys. A member of an object is named like `google/organization_number`. */
+/**
+ * Returns the claims by the names in condition keys. A member of an object is named like `google/organization_number`.
+ * Condition keys ignore case, so it throws if two claims have one key: a claim that the user chooses, such as `Team`,
+ * could satisfy a condition on the issuer's `team`.
+ */
 function comparable(payload: JWTPayload): WebIdentity['claims'] {
   const claims = new Map<string, readonly string[]>();
+  const keys = new Set<string>();
   const add = (name: string, value: unknown): void => {
     const key = name.toLowerCase();
+    if (keys.has(key))
+      throw new ServiceError(
+        'IDPRejectedClaim',
+        `The token has several claims that policies would name ${key.slice(0, 255)}.`,
+      );
+    keys.add(key);
     const values = [value].flat().filter((each) => typeof each !== 'object');
-    // Claims whose names differ only in case share a key, and neither may hide the other.
-    if (values.length > 0) claims.set(key, [...(claims.get(key) ?? []), ...values.map(String)]);
+    if (values.length > 0) claims.set(key, values.map(String));
   };
   for (const [name, value] of Object.entries(payload)) {
     if (typeof value !== 'object' || Array.isArray(value)) add(name, value);

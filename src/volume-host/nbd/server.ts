@@ -1,11 +1,11 @@
-/** Accepts NBD clients, and authenticates them by the pre-shared key of an attachment (RFC 8446, section 2.2). */
+/** Accepts NBD clients, and authenticates them by the pre-shared key of a holder (RFC 8446, section 2.2). */
 import { constants } from 'node:crypto';
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { createSecureContext, TLSSocket } from 'node:tls';
 import { ConnectionLimit, sourceOf } from '../../core/connection-limit.ts';
 import { errorOrigin, type Log } from '../../wire/process-log.ts';
-import type { Attachment, Attachments } from '../attachments.ts';
+import type { Attachment, Attachments, Holder } from '../attachments.ts';
 import { VolumeError } from '../errors.ts';
 import { Channel, Disconnect } from './channel.ts';
 import { greet, negotiate } from './handshake.ts';
@@ -120,11 +120,12 @@ export class NbdServer implements Observer, Disposable {
     setTimeout(() => socket.destroy(), CLOSE_MS).unref();
   }
 
-  /** Resolves once the client has proved that it has the key of an attachment that still exists. */
+  /** Resolves once the client has proved that it has a key that is still valid. */
   async #authenticate(socket: Socket): Promise<[Channel, Attachment]> {
-    const handshake: { claimed?: Attachment | undefined; isDone?: true } = {};
+    const handshake: { identity: string; claimed?: Holder | undefined; isDone?: true } = { identity: '' };
     const pskCallback = (_: unknown, identity: string): Buffer | null => {
-      handshake.claimed = this.#attachments.find(identity);
+      handshake.identity = identity;
+      handshake.claimed = this.#attachments.findHolder(identity);
       return handshake.claimed?.psk ?? null;
     };
     const options = { isServer: true, secureContext: this.#context, pskCallback };
@@ -135,14 +136,15 @@ export class NbdServer implements Observer, Disposable {
       channel.wake();
     });
     await channel.until(() => handshake.isDone === true);
-    const { claimed } = handshake;
-    const isCurrent = claimed !== undefined && this.#attachments.find(claimed.attachment) === claimed;
-    if (!isCurrent || claimed.connections.size >= MAX_CONNECTIONS_PER_ATTACHMENT) {
+    const { identity, claimed } = handshake;
+    const isCurrent = claimed !== undefined && this.#attachments.findHolder(identity) === claimed;
+    if (!isCurrent || claimed.attachment.connections.size >= MAX_CONNECTIONS_PER_ATTACHMENT) {
       secure.destroy();
       throw new Disconnect();
     }
-    claimed.connections.add(secure);
-    secure.once('close', () => claimed.connections.delete(secure));
-    return [channel, claimed];
+    const { attachment } = claimed;
+    attachment.connections.set(secure, claimed);
+    secure.once('close', () => attachment.connections.delete(secure));
+    return [channel, attachment];
   }
 }

@@ -55,10 +55,7 @@ export const attachVolume = operation('AttachVolume', {
         undo.cancel,
       ),
     );
-    await ec2.attachments.serve(volume, attachment, key.bytes).then(
-      ({ psk }) => psk.fill(0),
-      () => void ec2.attachments.reconcile(),
-    );
+    await ec2.attachments.serve(volume, attachment, key.bytes).catch(() => void ec2.attachments.reconcile());
     return { ...attachmentsOf(volume)[0], State: 'attaching' as const };
   },
 });

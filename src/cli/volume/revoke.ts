@@ -1,0 +1,26 @@
+import type { Command } from 'commander';
+import * as lockholm from '../../core/shapes/lockholm.ts';
+import { ApiClient } from '../api-client.ts';
+import { EXIT_INCOMPLETE } from '../failure.ts';
+import { print, printJson } from '../output.ts';
+import { addTaskOptions, type TaskOptions } from '../task.ts';
+
+export function registerRevoke(volume: Command): void {
+  const command = volume
+    .command('revoke')
+    .description('end the connection key and the connections of one user or role')
+    .argument('<volume>', 'the id of the volume')
+    .argument('<principal>', 'the ARN of the user or role')
+    .addHelpText('after', '\nExit code 3: the volume host has not confirmed it yet.');
+  addTaskOptions(command).action(async (VolumeId: string, Principal: string, options: TaskOptions) => {
+    const api = await ApiClient.open(options);
+    const { Pending } = await api.call(lockholm, 'RevokeVolumeConnection', { VolumeId, Principal });
+    if (Pending) process.exitCode = EXIT_INCOMPLETE;
+    if (options.json) return printJson({ VolumeId, Principal, Pending });
+    print(
+      Pending
+        ? `The key of ${Principal} may work until the volume host is reached again. The server keeps trying.`
+        : `The key of ${Principal} is revoked. It can fetch a new one while it has lockholm:GetVolumeConnection.`,
+    );
+  });
+}
