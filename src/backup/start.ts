@@ -173,6 +173,7 @@ export async function bindBackup(front: BackupStart) {
     path,
     continuous,
     lone,
+    loneFolder: () => live.current.loneSnapshots,
     suspension,
     /** Rejects with BackupError if the server is behind its repository. */
     async start(): Promise<void> {

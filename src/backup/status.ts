@@ -16,6 +16,8 @@ export interface BackupParts {
   readonly path: string | null;
   readonly continuous: Backup | undefined;
   readonly lone: LoneSnapshots;
+  /** Returns the setting `lone-snapshots`. */
+  readonly loneFolder: () => string | null;
   readonly suspension: Suspension;
   /** Starts what a drill must not do. */
   readonly goLive: () => Promise<void>;

@@ -68,6 +68,16 @@ export const backupRows: readonly SettingRow[] = [
     needsApproval: false,
     isShared: false,
   }),
+  row('loneSnapshots', {
+    takes: '<folder>',
+    description: 'the folder below which `lockholm backup create` may write; it must not contain the seal',
+    default: '',
+    defaultText: 'none',
+    parse: optionalPath,
+    reloads: true,
+    needsApproval: false,
+    isShared: false,
+  }),
 ];
 
 /** Returns what is wrong with these settings together. */

@@ -52,6 +52,8 @@ export interface Settings extends ServiceSettings {
   readonly backupCa: string | null;
   readonly backupCredentials: string | null;
   readonly backupDays: number;
+  /** Absolute path of the only folder below which lone snapshots are written. */
+  readonly loneSnapshots: string | null;
   /** Absolute path of certificates in PEM; null: AWS's. */
   readonly attestationRoots: string | null;
   /** Whether new key material is created while it cannot be backed up. */

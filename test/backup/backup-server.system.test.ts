@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { appendFile, copyFile, mkdir, readFile } from 'node:fs/promises';
+import { appendFile, copyFile, mkdir, readFile, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import {
@@ -22,7 +22,7 @@ let folder: Awaited<ReturnType<typeof temporaryFolder>>;
 let server: TestServer;
 before(async () => {
   folder = await temporaryFolder();
-  server = await startServer({ data: join(folder.path, 'data') });
+  server = await startServer({ data: path('data'), args: ['--lone-snapshots', folder.path] });
 });
 after(async () => {
   await server.stop();
@@ -48,6 +48,17 @@ async function succeeds(...args: readonly string[]): Promise<string> {
   assert.equal(code, 0, stderr);
   return stdout;
 }
+
+test('a lone snapshot is written only below the folder that the settings name', async (t) => {
+  const outside = await temporaryFolder();
+  t.after(() => outside.remove());
+  await symlink(outside.path, path('link'));
+  for (const target of [join(outside.path, 'seal.generation-1'), path('link/seal.new'), path('link')]) {
+    const { code, stderr } = await lockholm(['backup', 'create', target, '--data', server.data]);
+    assert.equal(code, 1);
+    assert.match(stderr, /is not below .* lone-snapshots/);
+  }
+});
 
 test('a lost server is restored from a lone snapshot and the seal', async () => {
   const kms = await client(server.credentialsFile);

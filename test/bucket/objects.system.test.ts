@@ -298,12 +298,12 @@ test('the page moves objects to a folder and back, and those of packs survive a 
   const page = shellBlocks('docs/operate/buckets.md')
     .join('\n')
     .replace(/^lockholm (serve .*) &$/gm, '$1')
-    .replace('lockholm backup create snapshot-1', 'fill first\n$&')
+    .replace('lockholm backup create snapshots/1', 'fill first\n$&')
     .replace(
-      'lockholm backup create snapshot-2',
+      'lockholm backup create snapshots/2',
       'lockholm backup promote --data second\nlockholm account resume $ACCOUNT --yes --data second\nfill second\n$&',
     );
-  const back = `lockholm backup create snapshot-3 --data third; lockholm backup restore snapshot-3 --data fourth
+  const back = `lockholm backup create snapshots/3 --data third; lockholm backup restore snapshots/3 --data fourth
     serve --data fourth --seal third/seal; lockholm wait --data fourth; lockholm storage check --data fourth
     lockholm custody report s3://moved --data fourth`;
   const env = {

@@ -4,7 +4,7 @@ import { callUnchecked } from '../../src/cli/operator-client.ts';
 import { DAY_MS } from '../../src/core/clock.ts';
 import { putRules } from '../../src/operator/custodians/operations/put-rules.ts';
 import { isReviewOverdue, listActions } from '../../src/platform/service/custodians/actions.ts';
-import { operatorOperation } from '../../src/platform/service/operator/operation.ts';
+import { unlistedOperation } from '../../src/platform/service/operator/operation.ts';
 import { structure } from '../../src/platform/service/operator/shapes.ts';
 import {
   approvedRequest,
@@ -20,25 +20,42 @@ import { newOwner } from './tenant.ts';
 let effect = 'Reset key a.';
 let meanwhile = async (): Promise<unknown> => undefined;
 /** A covered operation that a test can describe, and interrupt as a concurrent call could. */
-const probe = operatorOperation({
-  name: 'Probe',
-  input: structure({}),
-  output: structure({}),
-  readOnly: false,
-  audit: [],
-  approval: { action: 'policy-reset', describe: () => ({ effects: [effect], accounts: [] }) },
-  async run(_, call) {
-    const once = meanwhile;
-    meanwhile = async () => undefined;
-    await once();
-    await call.commit({});
-    return {};
+const probe = unlistedOperation(
+  { reveals: 'nothing', writes: 'safeguards', action: 'policy-reset' },
+  {
+    name: 'Probe',
+    input: structure({}),
+    output: structure({}),
+    readOnly: false,
+    audit: [],
+    async run(_, call) {
+      const once = meanwhile;
+      meanwhile = async () => undefined;
+      await once();
+      await call.commit({});
+      return {};
+    },
   },
-});
+  { describe: () => ({ effects: [effect], accounts: [], boundTo: [] }) },
+);
+
+/** It changes an account, but does not say which. */
+const careless = unlistedOperation(
+  { reveals: 'nothing', writes: 'account' },
+  {
+    name: 'Careless',
+    input: structure({}),
+    output: structure({}),
+    readOnly: false,
+    audit: [],
+    run: (_, call) => call.commit({}).then(() => ({})),
+  },
+);
 
 const operator = await startOperator({
   more: (parts) => [
     probe,
+    careless,
     putRules({ ...parts, isDev: false, givenSettings: () => ({}), adoptRules: async () => undefined }),
   ],
 });
@@ -85,6 +102,42 @@ test('an action is refused if the rules change while it runs', async () => {
   const Rules = JSON.stringify({ ...testRules, maxNoticeDelayDays: 1 });
   meanwhile = () => runApproved(data, 'PutRules', { Rules, First: false });
   await assert.rejects(runApproved(data, 'Probe', {}), /rules have changed/);
+});
+
+test('a request stays void when the rules, or what it describes, change back', async () => {
+  const putDelay = (maxNoticeDelayDays: number) => {
+    clock.time += 1;
+    const Rules = JSON.stringify({ ...testRules, maxNoticeDelayDays });
+    return runApproved(data, 'PutRules', { Rules, First: false });
+  };
+  const underEarlierRules = await approvedRequest(data, 'Probe', {});
+  await putDelay(2);
+  await putDelay(1);
+  await assert.rejects(runFile(data, underEarlierRules), /Make a new request/);
+
+  const [request, described] = [await approvedRequest(data, 'Probe', {}), effect];
+  effect = 'Reset key c.';
+  await assert.rejects(runFile(data, request), /what the approvers read/);
+  effect = described;
+  await assert.rejects(runFile(data, request), /what the approvers read/);
+  await runApproved(data, 'Probe', {});
+});
+
+test('an unused request does not activate an access key that was deactivated after it', async () => {
+  const owner = await newOwner();
+  const account = { AccountId: '777788889999', Recipient: owner.recipient };
+  const AccessKeyId = (await owner.open(await runApproved<object>(data, 'CreateAccount', account)))
+    .accessKeyId;
+  const deactivate = () => callUnchecked(data, 'UpdateAccessKey', { AccessKeyId, Status: 'Inactive' });
+  await deactivate();
+  const unused = await approvedRequest(data, 'UpdateAccessKey', { AccessKeyId, Status: 'Active' });
+  await runApproved(data, 'UpdateAccessKey', { AccessKeyId, Status: 'Active' });
+  await deactivate();
+  await assert.rejects(runFile(data, unused), /Make a new request/);
+});
+
+test("an operation cannot change an account without an entry in that account's log", async () => {
+  await assert.rejects(callUnchecked(data, 'Careless', {}), { code: /Internal/ });
 });
 
 test('a request is refused if its event could not hold the statement and all signatures', async () => {

@@ -130,6 +130,22 @@ test('an order yields every version in its scope, whatever the policies and the 
   await assert.rejects(runApproved(data, 'ProduceOrder', order), /already produced/);
 });
 
+test('before approval, nothing tells a prefix with objects from one without', async () => {
+  await s3('PUT', '/mail/hidden/merger.txt', { body: 'abc' });
+  const shown = async (prefix: string) => {
+    const order = await open([`s3://mail/${prefix}`]);
+    await assert.rejects(results(order), /only after its approval/);
+    const { effects } = (await approvedRequest(data, 'ProduceOrder', order)).statement;
+    await callUnchecked(data, 'RejectOrder', { ...order, Reason: 'a guess' });
+    await assert.rejects(results(order), /only after its approval/);
+    return JSON.stringify([effects, await callUnchecked(data, 'DescribeOrder', order)])
+      .replaceAll(order.OrderId, '')
+      .replaceAll(`mail/${prefix}`, '')
+      .replaceAll(/\d{4}-\d\d-\d\dT[\d:.]{12}Z/g, '');
+  };
+  assert.equal(await shown('hidden/m'), await shown('hidden/x'));
+});
+
 test('an item that was replaced or deleted after the order was opened yields a statement', async () => {
   for (const name of ['deleted', 'replaced']) await s3('PUT', `/mail/gone/${name}`, { body: 'old' });
   const order = await open(['s3://mail/gone/']);
@@ -166,7 +182,6 @@ test('destroyed material, SSE-C and keys yield statements, even if the material 
     key,
     `arn:aws:cloudhsm:us-east-1:000000000000:cluster/${Cluster.ClusterId}`,
   ]);
-  assert.deepEqual(await results(order), ['impossible', 'content', 'impossible', 'refused', 'impossible']);
   await before.load();
   await later.destroy();
   const { items } = await produce(order);

@@ -42,6 +42,7 @@ export interface ServerOptions {
 
 /** Servers that run side by side would compete for the console's default port. */
 const WITHOUT_CONSOLE = { LOCKHOLM_CONSOLE_LISTEN: 'off' };
+const SNAPSHOTS_ANYWHERE = { LOCKHOLM_LONE_SNAPSHOTS: '/' };
 
 /** `npm run test:bucket` sets this to the endpoint and credentials file of a store, separated by a space. */
 const [STORE, STORE_CREDENTIALS = ''] = process.env.TEST_OBJECT_STORE?.split(' ') ?? [];
@@ -77,7 +78,10 @@ export async function startProcess(
   const child = spawn(
     process.execPath,
     [options.program ?? lockholmMain, 'serve', '--data', data, '--listen', listen, ...args],
-    { stdio: ['ignore', 'pipe', 'pipe'], env: { ...programEnvironment, ...WITHOUT_CONSOLE, ...options.env } },
+    {
+      stdio: ['ignore', 'pipe', 'pipe'],
+      env: { ...programEnvironment, ...WITHOUT_CONSOLE, ...SNAPSHOTS_ANYWHERE, ...options.env },
+    },
   );
   const exited = once(child, 'exit');
   let log = '';

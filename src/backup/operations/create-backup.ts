@@ -8,7 +8,7 @@ import type { BackupParts } from '../status.ts';
 const path = { type: 'string', min: 1, max: 4096 } as const;
 
 /** Begins a lone snapshot, which is written in the background. DescribeBackup returns its progress. */
-export const createBackup = ({ lone }: BackupParts) =>
+export const createBackup = ({ lone, loneFolder }: BackupParts) =>
   operatorOperation({
     name: 'CreateBackup',
     input: structure({
@@ -17,11 +17,10 @@ export const createBackup = ({ lone }: BackupParts) =>
     }),
     output: structure({ BackupId: text, Path: text }),
     readOnly: false,
-    approval: 'none',
     audit: ['Path'],
     async run({ Path }, call) {
       const record = await lone
-        .begin(Path, (made) => {
+        .begin(Path, loneFolder(), (made) => {
           call.record.responseElements = { backupId: made.id, path: made.path };
           return call.commit(backupTable.insert(made.id, made));
         })

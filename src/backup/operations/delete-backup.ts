@@ -22,13 +22,12 @@ export const deleteBackup = ({ rows, path, continuous, suspension }: BackupParts
     output: backupShape,
     readOnly: false,
     approval: {
-      action: 'erase-backups',
       async describe({ BackupId, Gone }) {
         const backup = `backup ${BackupId} of ${isoTime((await requireBackup(rows, BackupId)).value.created)}`;
         const effect = Gone
           ? `Declare that no copy of ${backup} is left. Custody reports will rely on that.`
           : `Remove the files of ${backup}. Data that exists only there is lost.`;
-        return { effects: [effect], accounts: 'all' };
+        return { effects: [effect], accounts: 'all', boundTo: [] };
       },
     },
     audit: ['BackupId', 'Gone'],

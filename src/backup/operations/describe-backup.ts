@@ -46,7 +46,6 @@ export const describeBackup = ({ lone, rows }: BackupParts) =>
     input: structure({ BackupId: backupId }),
     output: backupShape,
     readOnly: true,
-    approval: 'none',
     audit: ['BackupId'],
     async run({ BackupId }) {
       const stored = await requireBackup(rows, BackupId);

@@ -11,7 +11,6 @@ export const listBackups = ({ lone, rows }: BackupParts) =>
     input: structure({}),
     output: structure({ Backups: listOf(backupShape) }),
     readOnly: true,
-    approval: 'none',
     audit: [],
     async run() {
       const all = await allBackups(rows);

@@ -21,7 +21,6 @@ export const promoteServer = (parts: BackupParts) =>
     output: structure({ RestoredTo: text, SuspendedAccounts: listOf(text) }),
     readOnly: false,
     approval: {
-      action: 'restore',
       // A repeated call only completes the promotion that was approved.
       isExempt: () => !parts.suspension.isDrill(),
       describe({ UpToDate }) {
@@ -33,7 +32,7 @@ export const promoteServer = (parts: BackupParts) =>
             ? 'Declare that the old server stopped at that time, and resume all accounts.'
             : 'All later changes are lost, including revocations. Each account stays suspended until it is resumed.',
         ];
-        return { effects, accounts: 'all' };
+        return { effects, accounts: 'all', boundTo: [] };
       },
     },
     audit: ['UpToDate'],

@@ -11,12 +11,12 @@ export const pruneBackup = ({ continuous, suspension }: BackupParts) =>
     output: structure({ OldestPoint: text }),
     readOnly: false,
     approval: {
-      action: 'erase-backups',
       describe: () => ({
         effects: [
           'Take a snapshot, and erase all earlier backup points. Deleted keys and objects can then not be restored.',
         ],
         accounts: 'all',
+        boundTo: [],
       }),
     },
     audit: [],

@@ -35,7 +35,6 @@ export const resumeAccount = ({ rows, suspension }: BackupParts) =>
     output,
     readOnly: false,
     approval: {
-      action: 'restore',
       isExempt: ({ DryRun }) => DryRun === true,
       async describe({ AccountId, DryRun }) {
         if (DryRun) throw validationError('A dry run needs no approval.');
@@ -45,7 +44,7 @@ export const resumeAccount = ({ rows, suspension }: BackupParts) =>
           `Resume account ${AccountId} (${JSON.stringify(account.value.name)}) as it was at ${time}.`,
           'Access that was revoked since then works again, and overdue deletions run at once.',
         ];
-        return { effects, accounts: [account.value.id] };
+        return { effects, accounts: [account.value.id], boundTo: [] };
       },
     },
     audit: ['AccountId', 'DryRun'],

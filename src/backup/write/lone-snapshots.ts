@@ -2,7 +2,7 @@
 
 import { realpath, rename, rm, stat } from 'node:fs/promises';
 import { hostname } from 'node:os';
-import { dirname, isAbsolute, join, relative, sep } from 'node:path';
+import { basename, dirname, isAbsolute, join, relative, sep } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../../core/errors.ts';
 import { assertDefined } from '../../core/ids.ts';
@@ -56,9 +56,13 @@ export class LoneSnapshots {
     return this.#running?.id === id ? this.#files : undefined;
   }
 
-  /** Starts a snapshot once `commit` has stored its record. Returns undefined while another is being written. */
+  /**
+   * Starts a snapshot at `path`, which must be below `allowed`, once `commit` has stored its record. Returns undefined
+   * while another is being written.
+   */
   async begin(
     path: string,
+    allowed: string | null,
     commit: (record: BackupRecord) => Promise<void>,
   ): Promise<BackupRecord | undefined> {
     if (this.#isClaimed || this.#running) return undefined;
@@ -68,7 +72,7 @@ export class LoneSnapshots {
       const id = newBackupId(created);
       const record: BackupRecord = {
         id,
-        path: await backupTarget(path, id, this.#source.data),
+        path: await backupTarget(path, id, this.#source.data, allowed),
         created,
         status: 'Running',
         ...(this.#writer && { writer: this.#writer }),
@@ -191,9 +195,14 @@ export class LoneSnapshots {
 
 /**
  * Returns the folder to create for a backup: `path` itself or, if that folder exists, a subfolder named after the
- * backup's id. Rejects with BackupError `target`.
+ * backup's id. Rejects with BackupError `target`. The caller needs no approval, so it must not choose any place where
+ * the server can write: a folder beside the seal, for example, could take a name that a rotation needs.
  */
-async function backupTarget(path: string, id: string, data: string): Promise<string> {
+async function backupTarget(path: string, id: string, data: string, allowed: string | null): Promise<string> {
+  if (allowed === null)
+    throw refuse(
+      'No folder is set for lone snapshots: name one in the setting lone-snapshots, and run lockholm reload',
+    );
   if (!isAbsolute(path)) throw refuse(`${path} is not an absolute path`);
   const found = await stat(path).catch(() => undefined);
   if (found !== undefined && !found.isDirectory())
@@ -202,10 +211,16 @@ async function backupTarget(path: string, id: string, data: string): Promise<str
   const parent = await realpath(dirname(target)).catch((error: NodeJS.ErrnoException) => {
     throw refuse(`${dirname(target)} cannot be used (${error.code}): make that folder first`);
   });
-  const within = relative(await realpath(data), parent);
-  if (within.split(sep)[0] !== '..' && !isAbsolute(within))
+  if (isWithin(await realpath(data), parent))
     throw refuse(`${target} is in the data folder: choose a place outside, best on another disk`);
-  return target;
+  if (!isWithin(await realpath(allowed).catch(() => allowed), parent))
+    throw refuse(`${target} is not below ${allowed}, which the setting lone-snapshots names`);
+  return join(parent, basename(target));
+}
+
+function isWithin(folder: string, path: string): boolean {
+  const steps = relative(folder, path);
+  return steps.split(sep)[0] !== '..' && !isAbsolute(steps);
 }
 
 const refuse = (message: string): BackupError => new BackupError('target', message);

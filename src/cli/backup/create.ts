@@ -23,7 +23,7 @@ export function registerCreate(backup: Command): void {
     .command('create')
     .argument(
       '<folder>',
-      'the folder to create on the server’s machine, or an existing folder to create it in',
+      'the folder to create, or an existing one to create it in; below the server’s setting lone-snapshots',
       parsePath,
     )
     .description(

@@ -23,7 +23,7 @@ interface Options
 export function registerOpen(orders: Command): void {
   const command = orders
     .command('open')
-    .description('record an order, and show for each item whether it can be produced; decrypts nothing')
+    .description('record an order; its items are listed and decrypted only after approval')
     .argument('[scope...]', 's3://BUCKET/PREFIX, or the ARN of a resource')
     .requiredOption('--account <id>', 'the account whose content is demanded', parseAccountArgument)
     .requiredOption('--authority <name>', 'the court or agency')

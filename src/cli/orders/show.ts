@@ -15,7 +15,7 @@ export interface ServerOptions {
 export function registerShow(orders: Command): void {
   const command = orders
     .command('show')
-    .description('show an order and its items')
+    .description('show an order and, once it is approved, its items')
     .argument('<order>', 'its id', parseOrderArgument);
   addServerOptions(command).action(showOrder);
 }
@@ -25,8 +25,9 @@ export const describeOrder = (data: string, OrderId: string) =>
 
 export async function showOrder(id: string, { data, json }: ServerOptions): Promise<void> {
   const order = await describeOrder(data, id);
-  if (json) return printJson({ ...order, Items: await Array.fromAsync(listItems(data, id)) });
   const { List, Archive } = order;
+  if (json)
+    return printJson({ ...order, ...(List && { Items: await Array.fromAsync(listItems(data, id)) }) });
   printFacts([
     ['Order', order.OrderId],
     ['State', stateWords(order)],
@@ -37,10 +38,11 @@ export async function showOrder(id: string, { data, json }: ServerOptions): Prom
     ['Recipient', order.Recipient],
     ['Scope', ...order.Scope],
     ['Notice', noticeWords(order)],
-    ['List', tallyWords(List), List.Sha256],
+    ['List', ...(List ? [tallyWords(List), List.Sha256] : ['not shown without approval'])],
     ['Approvals', ...order.Actions],
     ['Archive', ...(Archive ? [tallyWords(Archive), Archive.Sha256] : [])],
   ]);
+  if (List === undefined) return;
   print('');
   for await (const { Result, Size, Name, Version, Reason } of listItems(data, id)) {
     const version = Version === '' || Version.startsWith('null') ? '' : `  version ${Version}`;
@@ -59,13 +61,13 @@ async function* listItems(data: string, OrderId: string): AsyncGenerator<ItemDes
   } while (page.Next !== undefined);
 }
 
-export const tallyWords = ({ Content, Bytes, Statements }: OrderDescription['List']): string =>
+export const tallyWords = ({ Content, Bytes, Statements }: NonNullable<OrderDescription['List']>): string =>
   `${Content} with content (${readableSize(Bytes)}), ${Statements} with a statement`;
 
 export function stateWords({ State, Rejection, Failure, BytesWritten = 0, List, Archive }: OrderDescription) {
   if (Rejection !== undefined) return `rejected: ${Rejection}`;
   if (Failure !== undefined) return `failing: ${Failure}`;
-  if (State === 'approved')
+  if (State === 'approved' && List)
     return `approved, ${percent(BytesWritten, List.Bytes)} of ${readableSize(List.Bytes)} written`;
   return Archive?.IsStored === false ? 'produced, archive no longer here' : State;
 }

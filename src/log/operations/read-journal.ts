@@ -51,7 +51,6 @@ export const readJournal = (journal: BlockJournal, token: string, stopping: Abor
     input,
     output,
     readOnly: true,
-    approval: 'none',
     audit: ['From', 'To'],
     async run({ Token, ...query }) {
       if (!timingSafeEqual(hash('sha256', Token, 'buffer'), hash('sha256', token, 'buffer')))

@@ -75,7 +75,6 @@ export const refusedRowOperations = (freshRows: FreshRows, rows: Rows) => [
     input: structure({}),
     output: checked,
     readOnly: true,
-    approval: 'none',
     audit: [],
     async run() {
       const { refused, isIncomplete, digest } = await findRefused(freshRows);
@@ -96,7 +95,6 @@ export const refusedRowOperations = (freshRows: FreshRows, rows: Rows) => [
     output: structure({ Count: count }),
     readOnly: false,
     approval: {
-      action: 'restore',
       // Every tenant gets these sentences, so they name no row.
       async describe({ Digest }) {
         const { refused, isIncomplete } = await requireSame(freshRows, Digest);
@@ -107,7 +105,7 @@ export const refusedRowOperations = (freshRows: FreshRows, rows: Rows) => [
             : []),
           'Access that was revoked may work again.',
         ];
-        return { effects, accounts: 'all' };
+        return { effects, accounts: 'all', boundTo: [] };
       },
     },
     audit: ['Digest'],

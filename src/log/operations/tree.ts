@@ -66,7 +66,6 @@ export const treeOperations = (tree: ServerTree, rows: Rows) => [
     input: structure({}),
     output: checkpointShape,
     readOnly: true,
-    approval: 'none',
     audit: [],
     run: () =>
       tree.publish(0).then(describeCheckpoint, (error: unknown) => {
@@ -81,7 +80,6 @@ export const treeOperations = (tree: ServerTree, rows: Rows) => [
     input: structure({}),
     output: structure({ Record: text, Rules: text }, ['Rules']),
     readOnly: true,
-    approval: 'none',
     audit: [],
     async run() {
       // The log must be verifiable while the row of the rules is refused.
@@ -97,7 +95,6 @@ export const treeOperations = (tree: ServerTree, rows: Rows) => [
     input: structure({ Prefix: { type: 'string', max: 64 }, Level: count, Index: count }),
     output: structure({ Tiles: { type: 'map', key: text, value: text } }),
     readOnly: true,
-    approval: 'none',
     audit: ['Level', 'Index'],
     async run({ Prefix, Level, Index }) {
       const Tiles: Record<string, string> = {};
@@ -118,13 +115,13 @@ export const treeOperations = (tree: ServerTree, rows: Rows) => [
     output: structure({}),
     readOnly: false,
     approval: {
-      action: 'restore',
       isUnwitnessed: true,
       describe: () => ({
         effects: [
           'End the log, and begin a new one from the journal as it is now. Entries that were removed or changed stay so.',
         ],
         accounts: 'all',
+        boundTo: [],
       }),
     },
     audit: [],

@@ -27,7 +27,6 @@ export const announceRootRecipient = ({ rows, clockGuard }: OperatorParts) =>
     output: structure({ Effective: text }),
     readOnly: false,
     approval: {
-      action: 'credentials',
       async describe({ AccountId, Recipient }) {
         await requireRecipient(Recipient);
         const account = (await rows.get(accountTable, AccountId))?.value;
@@ -41,7 +40,8 @@ export const announceRootRecipient = ({ rows, clockGuard }: OperatorParts) =>
           `Unless the account objects within ${NOTICE_DAYS} days, the holder of that age key can then be given its root access keys.`,
           ...(await inactiveKeys(rows, AccountId)),
         ];
-        return { effects, accounts: [account.id] };
+        const stored = await rows.get(recipientTable, AccountId);
+        return { effects, accounts: [account.id], boundTo: [stored?.version ?? 0] };
       },
     },
     audit: ['AccountId', 'Recipient'],

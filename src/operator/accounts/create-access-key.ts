@@ -24,17 +24,16 @@ export const createAccessKey = (parts: OperatorParts) =>
     ]),
     readOnly: false,
     approval: {
-      action: 'credentials',
       async describe({ AccountId, Name }) {
         const account = (await parts.rows.get(accountTable, AccountId))?.value;
         if (account === undefined) throw noSuchAccount(AccountId);
-        const { recipient } = await findRecipient(parts, AccountId);
+        const { stored, recipient } = await findRecipient(parts, AccountId);
         const named = Name === undefined ? '' : ` named ${JSON.stringify(Name)}`;
         const effects = [
           `Create a root access key${named} for account ${AccountId} (${JSON.stringify(account.name)}).`,
           encryptionTo(recipient),
         ];
-        return { effects, accounts: [account.id] };
+        return { effects, accounts: [account.id], boundTo: [stored.version] };
       },
     },
     audit: ['AccountId', 'Name'],

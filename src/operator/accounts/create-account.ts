@@ -43,7 +43,6 @@ export const createAccount = ({ rows, engine, clock }: OperatorParts) =>
     ),
     readOnly: false,
     approval: {
-      action: 'accounts',
       async describe({ Name, AccountId, Recipient }) {
         const id = requestedId(AccountId);
         if (id === undefined) throw validationError('With custodians, a new account needs an id.');
@@ -57,7 +56,7 @@ export const createAccount = ({ rows, engine, clock }: OperatorParts) =>
           `Create account ${id}, named ${JSON.stringify(Name ?? id)}.`,
           `Encrypt its access keys to ${Recipient}. The holder of that age key owns the account.`,
         ];
-        return { effects, accounts: [id] };
+        return { effects, accounts: [id], boundTo: [] };
       },
     },
     audit: ['Name', 'AccountId', 'Recipient'],

@@ -60,7 +60,6 @@ export const getStorageUsage = ({ rows, store }: OperatorParts) =>
     input: structure({ AccountId: accountId }, ['AccountId']),
     output,
     readOnly: true,
-    approval: 'none',
     audit: ['AccountId'],
     async run({ AccountId }) {
       const all = await listAccounts(rows);
@@ -116,7 +115,6 @@ export const recountStorage = (parts: OperatorParts) =>
     input: structure({}),
     output: structure({ Corrected: count }),
     readOnly: false,
-    approval: 'none',
     audit: [],
     run: async () => ({ Corrected: (await recount(parts)).length }),
   });

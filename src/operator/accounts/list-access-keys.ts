@@ -38,7 +38,6 @@ export const listAccessKeys = ({ rows }: OperatorParts) =>
     input: structure({ AccountId: accountId }, ['AccountId']),
     output,
     readOnly: true,
-    approval: 'none',
     audit: ['AccountId'],
     async run({ AccountId }) {
       if (AccountId !== undefined) await requireAccount(rows, AccountId);

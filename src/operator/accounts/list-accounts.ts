@@ -10,7 +10,6 @@ export const listAccounts = ({ rows }: OperatorParts) =>
     input: structure({}),
     output: structure({ Accounts: listOf(structure({ AccountId: accountId, Name: text, Created: text })) }),
     readOnly: true,
-    approval: 'none',
     audit: [],
     async run() {
       const accounts = await allAccounts(rows);

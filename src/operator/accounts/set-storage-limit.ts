@@ -16,7 +16,6 @@ export const setStorageLimit = ({ rows }: OperatorParts) =>
     ),
     output: structure({}),
     readOnly: false,
-    approval: 'none',
     audit: ['AccountId', 'Limit', 'Unlimited', 'Hsms'],
     async run({ AccountId, Limit, Unlimited, Hsms }, call) {
       const found = await rows.get(accountTable, AccountId);

@@ -22,7 +22,6 @@ export const updateAccessKey = (parts: OperatorParts) =>
     output,
     readOnly: false,
     approval: {
-      action: 'credentials',
       isExempt: ({ Status }) => Status !== 'Active',
       async describe({ AccessKeyId, Status, Name }) {
         if (Status !== 'Active' || Name !== undefined)
@@ -35,6 +34,7 @@ export const updateAccessKey = (parts: OperatorParts) =>
             `Activate access key ${AccessKeyId}. Anyone who ever had its secret can then act as ${principal}.`,
           ],
           accounts: [account],
+          boundTo: [stored.version],
         };
       },
     },

@@ -1,16 +1,16 @@
-/** Makes covered operations need approval: docs/decisions/approvals.md. */
+/** Enforces what follows from an operation's declaration: approval, and an entry in tenants' logs. See docs/decisions/approvals.md. */
 
-import { randomUUID } from 'node:crypto';
+import { hash, randomUUID } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import type { Operation } from '../../core/call.ts';
 import { DAY_MS } from '../../core/clock.ts';
 import { ServiceError, validationError } from '../../core/errors.ts';
-import { assertDefined } from '../../core/ids.ts';
+import { accountInArn, assertDefined } from '../../core/ids.ts';
 import type { JsonObject } from '../../core/json.ts';
 import { ensureIdentity } from '../../log/identity.ts';
 import type { ServerTree } from '../../log/tree/tree.ts';
 import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
-import { joinChanges } from '../../platform/database/table.ts';
+import { joinChanges, settingTable } from '../../platform/database/table.ts';
 import {
   type ApprovedAction,
   actionTable,
@@ -24,11 +24,12 @@ import {
   type RulesRecord,
   rulesTable,
 } from '../../platform/service/custodians/rules.ts';
+import { tenantLogOf } from '../../platform/service/operator/declarations.ts';
 import {
-  type Coverage,
+  type Description,
   type OperatorCall,
   type OperatorOperation,
-  operatorOperation,
+  unlistedOperation,
 } from '../../platform/service/operator/operation.ts';
 import { isoTime, structure, text, type ValueOf } from '../../platform/service/operator/shapes.ts';
 import { rulesRolledBack } from '../../seal/domain-keys/errors.ts';
@@ -46,7 +47,7 @@ export interface EnforcingParts extends GateParts {
 
 interface CoveredOperation extends EnforcingParts {
   readonly operation: Operation<unknown, unknown, unknown, RowsChange>;
-  readonly coverage: Coverage<JsonObject>;
+  readonly coverage: Exclude<OperatorOperation['approval'], 'none'>;
 }
 
 /** The journal would truncate a larger statement and signatures, and tenants could not verify them. */
@@ -63,9 +64,10 @@ export async function loadRules({ rows, sealedRules }: GateParts): Promise<Store
 
 /** Adds the input member `Approval`. A covered operation also gets `Request<Name>`, which drafts its request. */
 export function enforceApproval(
-  operation: OperatorOperation,
+  declared: OperatorOperation,
   { rows, sealedRules, tree }: EnforcingParts,
 ): readonly Operation[] {
+  const operation = withTenantLog(declared, rows);
   const covered = operation.approval !== 'none' && {
     rows,
     sealedRules,
@@ -86,6 +88,24 @@ export function enforceApproval(
     },
   };
   return covered ? [guarded, requestOperation(covered)] : [guarded];
+}
+
+/** The pipeline copies an event to the accounts of its resources, so a change to an account must name one. */
+function withTenantLog(operation: OperatorOperation, rows: Rows): OperatorOperation {
+  const log = tenantLogOf(operation.declaration);
+  if (log !== 'all' && log !== 'account') return operation;
+  return {
+    ...operation,
+    async run(input, call) {
+      if (log === 'all') await copyEventTo('all', call, rows);
+      const commit = (change: RowsChange): Promise<void> => {
+        if (log === 'account' && !call.record.resources.some(accountInArn))
+          throw new Error(`${operation.name} changes an account without naming it for its log`);
+        return call.commit(change);
+      };
+      return operation.run(input, { ...call, commit }, null);
+    },
+  };
 }
 
 async function runAlone(covered: CoveredOperation, input: JsonObject, call: OperatorCall): Promise<unknown> {
@@ -120,7 +140,7 @@ async function runApproved(
   let isSpent = false;
   const commit = async (change: RowsChange): Promise<void> => {
     // The operation has read its rows again since the check, and a concurrent call may have changed them.
-    requireEffects(approved, (await covered.coverage.describe(input)).effects);
+    if (!isDescribedBy(statement, await covered.coverage.describe(input), stored)) throw effectsChanged();
     call.record.additionalEventData = { ...call.record.additionalEventData, approval };
     await call.commit(joinChanges(change, actionTable.insert(statement.id, approved), expectRules(stored)));
     isSpent = true;
@@ -147,10 +167,27 @@ async function checkRequest(
   const spent = await rows.get(actionTable, statement.id);
   if (spent !== undefined) throw refused(`This request was run already, at ${isoTime(spent.value.time)}.`);
   const signed = verifyRequest(file, { ...(await expectationOf(covered, stored, input)), now: time });
-  const { effects, accounts } = await coverage.describe(input);
-  requireEffects(file, effects);
-  return { statement, ...signed, accounts, time };
+  const voidId = `void-request/${statement.id}`;
+  if (await rows.get(voidTable, voidId)) throw effectsChanged();
+  const description = await coverage.describe(input);
+  if (isDescribedBy(statement, description, stored))
+    return { statement, ...signed, accounts: description.accounts, time };
+  await rows.commit(voidTable.insert(voidId, { time }));
+  throw effectsChanged();
 }
+
+/** Signed requests that were refused as outdated. A file of settings has no version, so `state` cannot cover it. */
+const voidTable = settingTable.as<{ readonly time: number }>();
+
+/** Rules that were changed and changed back have their former hash, but not their former time. */
+const stateOf = ({ boundTo }: Description, stored: Stored<RulesRecord> | undefined): string =>
+  hash('sha256', JSON.stringify([stored?.value.changed ?? 0, ...boundTo]));
+
+const isDescribedBy = (
+  { effects, state }: Statement,
+  description: Description,
+  stored: Stored<RulesRecord> | undefined,
+): boolean => isDeepStrictEqual(effects, description.effects) && state === stateOf(description, stored);
 
 /** Throws ApprovalRefusedException unless these are the sentences that were signed. */
 export function requireEffects(
@@ -167,39 +204,42 @@ const draftedRequest = structure({ Request: text, Needs: text });
 export type DraftedRequest = ValueOf<typeof draftedRequest>;
 
 const requestOperation = (covered: CoveredOperation): Operation =>
-  operatorOperation({
-    name: `Request${covered.operation.name}`,
-    input: structure({
-      Input: covered.operation.input,
-      Requester: { type: 'string', min: 1, max: 64 },
-      Reason: { type: 'string', min: 1, max: 1000 },
-    }),
-    output: draftedRequest,
-    readOnly: true,
-    approval: 'none',
-    audit: ['Requester', 'Reason'],
-    async run({ Input, Requester: requester, Reason: reason }, call) {
-      const stored = await loadRules(covered);
-      const { subject, rules, newRules } = await expectationOf(covered, stored, Input as JsonObject);
-      const Needs = neededFor(covered, stored);
-      if (!(rules ?? newRules)?.people.some(({ name }) => name === requester))
-        throw refused(`${requester} is not in the rules, and so cannot request anything.`);
-      const { effects } = await covered.coverage.describe(subject.input);
-      const notAfter = isoTime(call.time + REQUEST_DAYS * DAY_MS);
-      const statement: Statement = {
-        v: 1,
-        id: randomUUID(),
-        effects,
-        requester,
-        reason,
-        notAfter,
-        ...subject,
-      };
-      requireSmall(statement);
-      call.record.additionalEventData = { request: statement.id };
-      return { Request: JSON.stringify({ statement, signatures: [] }), Needs };
+  unlistedOperation(
+    { reveals: 'inventory', writes: 'nothing' },
+    {
+      name: `Request${covered.operation.name}`,
+      input: structure({
+        Input: covered.operation.input,
+        Requester: { type: 'string', min: 1, max: 64 },
+        Reason: { type: 'string', min: 1, max: 1000 },
+      }),
+      output: draftedRequest,
+      readOnly: true,
+      audit: ['Requester', 'Reason'],
+      async run({ Input, Requester: requester, Reason: reason }, call) {
+        const stored = await loadRules(covered);
+        const { subject, rules, newRules } = await expectationOf(covered, stored, Input as JsonObject);
+        const Needs = neededFor(covered, stored);
+        if (!(rules ?? newRules)?.people.some(({ name }) => name === requester))
+          throw refused(`${requester} is not in the rules, and so cannot request anything.`);
+        const description = await covered.coverage.describe(subject.input);
+        const notAfter = isoTime(call.time + REQUEST_DAYS * DAY_MS);
+        const statement: Statement = {
+          v: 1,
+          id: randomUUID(),
+          effects: description.effects,
+          state: stateOf(description, stored),
+          requester,
+          reason,
+          notAfter,
+          ...subject,
+        };
+        requireSmall(statement);
+        call.record.additionalEventData = { request: statement.id };
+        return { Request: JSON.stringify({ statement, signatures: [] }), Needs };
+      },
     },
-  });
+  );
 
 async function expectationOf(
   { rows, operation, coverage }: CoveredOperation,

@@ -27,7 +27,6 @@ export const listAccess = (reporter: Reporter) =>
     input: structure({ Action: action, Subject: subject }),
     output,
     readOnly: true,
-    approval: 'none',
     audit: ['Action', 'Subject'],
     async run({ Action, Subject }, call) {
       const { arn, paths } = await reporter.whoCan(Action, Subject).catch(refuseUnknown);

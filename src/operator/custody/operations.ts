@@ -19,7 +19,6 @@ export const custodyOperations = (api: SharedApi) =>
         input,
         output: output as StructureShape,
         readOnly: true,
-        approval: 'none',
         audit: Object.keys(input.members),
         run: async (given) => ({ ...(await api[name as keyof SharedApi](given as never)) }),
       }),

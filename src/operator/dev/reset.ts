@@ -30,7 +30,6 @@ export const reset = ({ rows, running, initialise }: ResetParts) =>
     input: structure({}),
     output: structure({}),
     readOnly: false,
-    approval: 'none',
     audit: [],
     async run() {
       for (const table of serverTables) await clearTable(table, rows);

@@ -11,13 +11,13 @@ export const acknowledgeClock = ({ clock, clockGuard, jobs }: OperatorParts) =>
     output: structure({ Clock: text }),
     readOnly: false,
     approval: {
-      action: 'clock',
       // The date is part of what is approved, so the request expires with it.
       describe: () => ({
         effects: [
           `Confirm that today is ${isoTime(clock.now()).slice(0, 10)} (UTC). Keys and objects whose deletion is due by then are destroyed.`,
         ],
         accounts: 'all',
+        boundTo: [],
       }),
     },
     audit: [],

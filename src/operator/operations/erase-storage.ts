@@ -10,7 +10,6 @@ export const eraseStorage = (hasHistory: boolean, ...parts: Parameters<typeof er
     /** `HasHistory` is set on PostgreSQL, whose files and log the server cannot erase. */
     output: structure({ HasHistory: flag }, ['HasHistory']),
     readOnly: false,
-    approval: 'none',
     audit: [],
     async run() {
       await eraseAndRecord(...parts);

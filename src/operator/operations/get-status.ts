@@ -115,7 +115,6 @@ export const getStatus = (parts: OperatorParts) =>
     input: structure({}),
     output,
     readOnly: true,
-    approval: 'none',
     audit: [],
     async run() {
       const { server, clock, journal } = parts;

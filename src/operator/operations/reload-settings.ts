@@ -19,7 +19,6 @@ export const reloadSettings = (reload: () => Promise<ReloadOutcome>, heldBack: (
     input: structure({}),
     output,
     readOnly: false,
-    approval: 'none',
     audit: [],
     async run(_, call) {
       const outcome = await reload();

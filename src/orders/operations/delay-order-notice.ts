@@ -18,12 +18,11 @@ export const delayOrderNotice = (parts: OrderParts) =>
     readOnly: false,
     audit: ['OrderId', 'NoticeDate'],
     approval: {
-      action: 'disclose',
       async describe(given) {
         const { stored, from, to } = await planDelay(parts, given);
         const { id, account, authority } = stored.value.terms;
         const effect = `Account ${account} gets notice of order ${id} by ${JSON.stringify(authority)} at ${isoTime(to)} instead of ${isoTime(from)}.`;
-        return { effects: [effect], accounts: [] };
+        return { effects: [effect], accounts: [], boundTo: [] };
       },
     },
     async run(given, call) {

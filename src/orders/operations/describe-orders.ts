@@ -1,5 +1,6 @@
 /** The operations that read orders. */
 
+import { accessDenied } from '../../core/errors.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import type { ValueOf } from '../../platform/service/operator/shapes.ts';
@@ -30,6 +31,7 @@ const order = structure(
     Recipient: text,
     Scope: listOf(text),
     Opened: text,
+    /** It is absent until the order is approved. */
     List: structure(tally),
     /** The ids of the approved actions, for `lockholm review`. */
     Actions: listOf(text),
@@ -41,7 +43,7 @@ const order = structure(
     BytesWritten: count,
     Failure: text,
   },
-  ['NoticeDate', 'Noticed', 'Rejection', 'Archive', 'BytesWritten', 'Failure'],
+  ['List', 'NoticeDate', 'Noticed', 'Rejection', 'Archive', 'BytesWritten', 'Failure'],
 );
 const item = structure(
   { Name: text, Version: text, Size: count, Result: oneOf('content', 'refused', 'impossible'), Reason: text },
@@ -58,7 +60,6 @@ export const describeOrder = (parts: OrderParts) =>
     input: structure({ OrderId: orderId }),
     output: order,
     readOnly: true,
-    approval: 'none',
     audit: ['OrderId'],
     run: async ({ OrderId }) => describe(parts, (await requireOrder(parts.rows, OrderId)).value),
   });
@@ -70,7 +71,6 @@ export const listOrders = (parts: OrderParts) =>
     input: structure({}),
     output: structure({ Orders: listOf(order) }),
     readOnly: true,
-    approval: 'none',
     audit: [],
     async run() {
       const all = await Array.fromAsync(scanAll(parts.rows, orderTable, ''), ({ value }) => value);
@@ -85,9 +85,10 @@ export const listOrderItems = ({ rows }: OrderParts) =>
     input: structure({ OrderId: orderId, After: { ...text, pattern: '[0-9a-f/]{19}' } }, ['After']),
     output: structure({ Items: listOf(item), Next: text }, ['Next']),
     readOnly: true,
-    approval: 'none',
     audit: ['OrderId'],
     async run({ OrderId, After }) {
+      if ((await requireOrder(rows, OrderId)).value.approved === undefined)
+        throw accessDenied(`The items of order ${OrderId} are listed only after its approval.`);
       const page = await rows.scan(itemTable, `${OrderId}/`, { limit: PAGE, ...(After && { after: After }) });
       const Next = page[PAGE - 1]?.id;
       return { Items: page.map(({ value }) => describeItem(value)), ...(Next && { Next }) };
@@ -116,7 +117,7 @@ async function describe({ progressOf, archives }: OrderParts, value: Order): Pro
     Recipient: terms.recipient,
     Scope: terms.scope,
     Opened: isoTime(value.opened),
-    List: describeTally(list, list.hash),
+    ...(value.approved !== undefined && { List: describeTally(list, list.hash) }),
     Actions: value.actions,
     ...(noticeDue !== undefined && { NoticeDate: isoTime(noticeDue) }),
     ...(noticed !== undefined && { Noticed: isoTime(noticed) }),

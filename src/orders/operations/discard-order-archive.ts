@@ -10,7 +10,6 @@ export const discardOrderArchive = (parts: OrderParts) =>
     input: structure({ OrderId: orderId }),
     output: structure({}),
     readOnly: false,
-    approval: 'none',
     audit: ['OrderId'],
     async run({ OrderId }) {
       await parts.archives.remove(await requireProduced(parts.rows, OrderId));

@@ -54,14 +54,13 @@ const input = structure(
 const MAX_SCOPE_BYTES = 4096;
 const ITEMS_PER_COMMIT = 200;
 
-/** Records an order and fixes its list of items. It decrypts nothing, and the tenant's log does not get the call. */
+/** Records an order and fixes its list of items. Nothing about that list is returned or journalled before approval. */
 export const openOrder = (parts: OrderParts) =>
   operatorOperation({
     name: 'OpenOrder',
     input,
     output: structure({ OrderId: text }),
     readOnly: false,
-    approval: 'none',
     audit: ['AccountId', 'Authority', 'Law', 'Basis', 'DocumentHash', 'Recipient', 'Scope', 'NoticeDate'],
     async run(given, call) {
       const { NoticeDate, Ciphertexts = [] } = given;
@@ -70,7 +69,7 @@ export const openOrder = (parts: OrderParts) =>
       const terms = await parseTerms(parts, given);
       await storeList(parts, terms, listItems(parts, terms, Ciphertexts));
       const list = await summariseList(parts.rows, terms.id);
-      call.record.responseElements = { orderId: terms.id, list };
+      call.record.responseElements = { orderId: terms.id };
       await call.commit(
         orderTable.insert(terms.id, { terms, list, state: 'open', opened: call.time, actions: [], ...delay }),
       );

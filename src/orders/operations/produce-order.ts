@@ -17,12 +17,12 @@ export const produceOrder = (parts: OrderParts) =>
     readOnly: false,
     audit: ['OrderId'],
     approval: {
-      action: 'disclose',
       async describe({ OrderId }) {
         const { value } = await requireOpen(parts, OrderId);
         return {
           effects: effectsOf(value, await ciphertextEffects(parts, value)),
           accounts: value.noticeDue === undefined ? [value.terms.account] : [],
+          boundTo: [],
         };
       },
     },
@@ -62,7 +62,11 @@ async function ciphertextEffects({ rows }: OrderParts, { terms, list }: Order): 
   });
 }
 
-const effectsOf = ({ terms, list, noticeDue }: Order, ciphertexts: readonly string[]): readonly string[] => [
+/** One operator can draft a request. So it has no count or hash of the list, which would confirm guessed names. */
+const effectsOf = (
+  { terms, opened, noticeDue }: Order,
+  ciphertexts: readonly string[],
+): readonly string[] => [
   `Content of account ${terms.account} is decrypted for ${JSON.stringify(terms.authority)}, an authority under the law of ${JSON.stringify(terms.law)}, whatever the account's policies say.`,
   `The legal basis is ${JSON.stringify(terms.basis)}. The served document has the SHA-256 ${terms.documentHash}.`,
   ...terms.scope.map((entry) =>
@@ -71,8 +75,7 @@ const effectsOf = ({ terms, list, noticeDue }: Order, ciphertexts: readonly stri
       : `The order covers ${entry}.`,
   ),
   ...ciphertexts,
-  `Items to disclose: ${list.content}, with ${list.bytes} bytes. Items that yield only a statement: ${list.statements}.`,
-  `The list has the hash ${list.hash}. To read it: lockholm orders show ${terms.id}`,
+  `Only items that existed at ${isoTime(opened)} are disclosed, and operators then see their names and sizes.`,
   `The holder of ${terms.recipient} can open the archive. Confirm this key with the authority yourself.`,
   noticeDue === undefined
     ? 'The account gets notice at once.'

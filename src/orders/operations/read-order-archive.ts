@@ -11,7 +11,6 @@ export const readOrderArchive = (parts: OrderParts) =>
     input: structure({ OrderId: orderId, Offset: { ...count, min: 0 } }),
     output: structure({ Bytes: { type: 'blob' } }),
     readOnly: true,
-    approval: 'none',
     audit: ['OrderId', 'Offset'],
     async run({ OrderId, Offset }) {
       const Bytes = await parts.archives.read(await requireProduced(parts.rows, OrderId), Offset);

@@ -13,7 +13,6 @@ export const rejectOrder = ({ rows }: OrderParts) =>
     input: structure({ OrderId: orderId, Reason: { ...displayName, max: 1024 } }),
     output: structure({}),
     readOnly: false,
-    approval: 'none',
     audit: ['OrderId', 'Reason'],
     async run({ OrderId, Reason }, call) {
       const stored = await requireOrder(rows, OrderId);

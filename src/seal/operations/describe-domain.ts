@@ -34,7 +34,6 @@ export const describeDomain = ({ domain, rows, clock }: DomainOperationParts) =>
     input: structure({}),
     output,
     readOnly: true,
-    approval: 'none',
     audit: [],
     async run() {
       const status = await rotationStatus(rows);

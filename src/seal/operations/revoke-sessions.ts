@@ -12,7 +12,6 @@ export const revokeSessions = (domain: Domain) =>
       Epoch: count,
     }),
     readOnly: false,
-    approval: 'none',
     audit: [],
     async run(_, call) {
       const { epoch } = await domain.revokeSessions();

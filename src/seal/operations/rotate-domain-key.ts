@@ -22,7 +22,6 @@ export const rotateDomainKey = ({ domain, rows, clock }: DomainOperationParts) =
       FromKey: count,
     }),
     readOnly: false,
-    approval: 'none',
     audit: [],
     async run(_, call) {
       if ((await rotationStatus(rows)) !== undefined)

@@ -40,8 +40,15 @@ export function sealOperations({ seal, rows, joined: node, isRestoredCopy }: Sea
     // A drill may share its seal with the real server, and may have older rules.
     if (await isRestoredCopy())
       throw validationError('A restored copy does not change its seal. Run lockholm backup promote first.');
-    const effects = await effectsOf(change, await seal({ call: 'describe' }));
-    return { effects: node === undefined ? effects : [...effects, ONLY_WRITTEN], accounts: 'all' };
+    const state = await seal({ call: 'describe' });
+    const effects = await effectsOf(change, state);
+    const slot = change.change === 'add' ? change.slot.Kind : change.change === 'remove' && change.id;
+    const removals = state.RemovedSlots.filter(({ Id }) => Id === slot).length;
+    return {
+      effects: node === undefined ? effects : [...effects, ONLY_WRITTEN],
+      accounts: 'all',
+      boundTo: [removals],
+    };
   };
   /** The change is journalled, and its approval is spent, before the seal is written. */
   const run = (change: SealChange, call: OperatorCall): Promise<SealState> =>
@@ -59,7 +66,6 @@ export function sealOperations({ seal, rows, joined: node, isRestoredCopy }: Sea
       input: structure({ Check: flag }, ['Check']),
       output: sealShape,
       readOnly: true,
-      approval: 'none',
       audit: [],
       run: ({ Check }) => seal({ call: Check ? 'check' : 'describe' }),
     }),
@@ -68,7 +74,6 @@ export function sealOperations({ seal, rows, joined: node, isRestoredCopy }: Sea
       input: structure({ Share: { type: 'string', max: 1024, sensitive: true } }),
       output: sealShape,
       readOnly: false,
-      approval: 'none',
       audit: [],
       run: ({ Share: share }) => changes.run(() => seal({ call: 'share', share })),
     }),
@@ -77,7 +82,7 @@ export function sealOperations({ seal, rows, joined: node, isRestoredCopy }: Sea
       input: newSlotShape,
       output: sealShape,
       readOnly: false,
-      approval: { action: 'seal', describe: (slot) => describe({ change: 'add', slot }) },
+      approval: { describe: (slot) => describe({ change: 'add', slot }) },
       audit: ['Kind', 'OffDisk', 'Threshold', 'Custodians'],
       run: (slot, call) => run({ change: 'add', slot }, call),
     }),
@@ -86,7 +91,7 @@ export function sealOperations({ seal, rows, joined: node, isRestoredCopy }: Sea
       input: structure({ Id: { type: 'string', pattern: '[a-z0-9-]{1,32}' } }),
       output: sealShape,
       readOnly: false,
-      approval: { action: 'seal', describe: ({ Id: id }) => describe({ change: 'remove', id }) },
+      approval: { describe: ({ Id: id }) => describe({ change: 'remove', id }) },
       audit: ['Id'],
       run: ({ Id: id }, call) => run({ change: 'remove', id }, call),
     }),
@@ -95,7 +100,7 @@ export function sealOperations({ seal, rows, joined: node, isRestoredCopy }: Sea
       input: structure({}),
       output: sealShape,
       readOnly: false,
-      approval: { action: 'seal', describe: () => describe({ change: 'rotate' }) },
+      approval: { describe: () => describe({ change: 'rotate' }) },
       audit: [],
       async run(_, call) {
         // The rotation cannot end without these rows, so a damaged one must stop it before it begins.

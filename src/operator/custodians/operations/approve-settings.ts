@@ -14,8 +14,10 @@ export const approveSettings = (parts: CustodianParts) =>
     output: structure({}),
     readOnly: false,
     approval: {
-      action: 'settings',
-      describe: async () => ({ effects: (await plan(parts)).effects, accounts: 'all' }),
+      async describe() {
+        const { effects, stored } = await plan(parts);
+        return { effects, accounts: 'all', boundTo: [stored.value.serial] };
+      },
     },
     audit: [],
     async run(_, call) {

@@ -14,7 +14,6 @@ export const describeCustodians = (parts: GateParts) =>
     input: structure({}),
     output: structure({ Custodians: text }),
     readOnly: true,
-    approval: 'none',
     audit: [],
     async run() {
       const stored = await loadRules(parts);

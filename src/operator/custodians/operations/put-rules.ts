@@ -24,9 +24,12 @@ export const putRules = (parts: CustodianParts) =>
     output: structure({}),
     readOnly: false,
     approval: {
-      action: 'rules',
       newRules,
-      describe: async (input) => ({ effects: (await plan(input, parts)).effects, accounts: 'all' }),
+      describe: async (input) => ({
+        effects: (await plan(input, parts)).effects,
+        accounts: 'all',
+        boundTo: [],
+      }),
     },
     audit: ['First'],
     async run(input, call) {

@@ -15,7 +15,6 @@ export const reviewAction = (parts: GateParts) =>
     input: structure({ Finding: signedFile }),
     output: structure({ Reviewer: text }),
     readOnly: false,
-    approval: 'none',
     audit: [],
     async run({ Finding }, call) {
       const { parseSignedFile, verifyFinding } = await import('../verify.ts');

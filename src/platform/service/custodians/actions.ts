@@ -19,6 +19,8 @@ export type Statement = {
   readonly input: JsonObject;
   /** The sentences that approvers read. */
   readonly effects: readonly string[];
+  /** A hash of the versions of what `effects` describe. Only the server compares it, and earlier statements lack it. */
+  readonly state?: string;
   readonly requester: string;
   readonly reason: string;
   /** The hash of the rules in force; empty for `custodians init`. */

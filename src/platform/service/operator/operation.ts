@@ -8,6 +8,7 @@ import { OPERATOR_SERVICE } from '../../auth/authorizer.ts';
 import type { RowsChange } from '../../database/rows-contract.ts';
 import type { ApprovedAction } from '../custodians/actions.ts';
 import type { CoveredAction, Rules } from '../custodians/rules.ts';
+import { type Declaration, type DeclaredName, declarations } from './declarations.ts';
 import type { ValueOf } from './shapes.ts';
 
 /** The account under which the journal lists what operators do. No tenant can have it. */
@@ -23,14 +24,18 @@ export interface Description {
   readonly effects: readonly string[];
   /** The accounts whose logs get the action, its signatures and its review. */
   readonly accounts: readonly AccountId[] | 'all';
+  /**
+   * Values that never recur, such as versions of rows, for whatever could change and then change back. A request is
+   * void once they change, so it does not revive when its sentences are true again.
+   */
+  readonly boundTo: readonly number[];
 }
 
 /**
- * Makes an operation need approval on a server with custodians. Its input MUST have no blobs and no secrets. Its `run`
+ * The part of an operation that needs approval on a server with custodians. Its input MUST have no blobs and no secrets. Its `run`
  * MUST call `commit`, with the rows of the action or of its job, before any effect that could happen twice.
  */
 export interface Coverage<Input> {
-  readonly action: CoveredAction;
   /** Returns true for input that needs no approval, such as a dry run. */
   isExempt?(input: Input): boolean;
   /**
@@ -49,7 +54,8 @@ export interface OperatorOperation<Name extends string = string, Input = unknown
   readonly name: Name;
   /** Carries the types of its JSON for api.ts, and never has a value. */
   readonly types?: { readonly input: Input; readonly output: Output };
-  readonly approval: Coverage<JsonObject> | 'none';
+  readonly declaration: Declaration;
+  readonly approval: (Coverage<JsonObject> & { readonly action: CoveredAction }) | 'none';
 }
 
 interface OperationDefinition<
@@ -61,31 +67,53 @@ interface OperationDefinition<
   readonly input: Input;
   readonly output: Output;
   readonly readOnly: boolean;
-  /** Use `none` only if the operation can neither give access to a tenant's data nor destroy it. */
-  readonly approval: Coverage<ValueOf<Input>> | 'none';
   /** Input members that the journal shows. Never a secret. */
   readonly audit: readonly (keyof Input['members'] & string)[];
   run(input: ValueOf<Input>, call: OperatorCall): Promise<ValueOf<Output>> | ValueOf<Output>;
 }
 
+/** An operation has `approval` exactly if its declaration has an action. */
+type ApprovalOf<Declared, Input> = Declared extends { readonly action: CoveredAction }
+  ? { readonly approval: Coverage<Input> }
+  : { readonly approval?: never };
+
 /**
- * Builds an operation. Its input and output types are derived from the shapes, so using a member that is not sent on
- * the wire is a compile error.
+ * Builds an operation that has a row in declarations.ts. Its input and output types are derived from the shapes, so
+ * using a member that is not sent on the wire is a compile error.
  */
 export function operatorOperation<
+  const Name extends DeclaredName,
+  Input extends StructureShape,
+  Output extends StructureShape,
+>(
+  row: OperationDefinition<Name, Input, Output> &
+    NoInfer<ApprovalOf<(typeof declarations)[Name], ValueOf<Input>>>,
+): NoInfer<OperatorOperation<Name, ValueOf<Input, string>, ValueOf<Output, string>>> {
+  return unlistedOperation<Name, Input, Output>(declarations[row.name], row, row.approval);
+}
+
+/** Builds an operation that the documentation does not list, because it is derived from another one. */
+export function unlistedOperation<
   const Name extends string,
   Input extends StructureShape,
   Output extends StructureShape,
 >(
+  declaration: Declaration,
   row: OperationDefinition<Name, Input, Output>,
+  coverage?: Coverage<never>,
 ): NoInfer<OperatorOperation<Name, ValueOf<Input, string>, ValueOf<Output, string>>> {
   const { name, input, output, readOnly } = row;
+  const { action } = declaration;
   return {
     name,
     input,
     output,
     readOnly,
-    approval: row.approval as OperatorOperation['approval'],
+    declaration,
+    approval:
+      action === undefined
+        ? 'none'
+        : { ...(assertDefined(coverage, 'coverage') as Coverage<JsonObject>), action },
     resolve: (_, { account }) => ({
       resolved: null,
       targets: [{ action: `${OPERATOR_SERVICE}:${name}`, resource: '*', account }],

@@ -1,5 +1,5 @@
 import { ServiceError } from '../../../core/errors.ts';
-import { type AccountId, assertDefined, parseAccountId } from '../../../core/ids.ts';
+import { type AccountId, assertDefined, parseAccountId, rootArn } from '../../../core/ids.ts';
 import { HsmError } from '../../../hsm/protocol/errors.ts';
 import { decodeReceipt, type ExportStatement, readFamilyReceipt } from '../../../hsm/protocol/receipts.ts';
 import { getAccount } from '../../../platform/auth/accounts.ts';
@@ -59,7 +59,6 @@ export const addExportReceipt = ({ rows, clusters }: ReceiptParts) =>
     ),
     output,
     readOnly: false,
-    approval: 'none',
     audit: ['AccountId'],
     async run(input, call) {
       const { statement, cluster } = await verifyReceipt(input.Receipt, clusters);
@@ -76,6 +75,7 @@ export const addExportReceipt = ({ rows, clusters }: ReceiptParts) =>
         Wrapped: statement.wrapped,
         WrappingKey: wrappingKey,
       };
+      call.record.resources.push(rootArn(account));
       call.record.responseElements = {
         accountId: account,
         clusterId: statement.clusterId,

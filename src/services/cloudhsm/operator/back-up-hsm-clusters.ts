@@ -22,7 +22,6 @@ export const backUpHsmClusters = (clusters: ClusterBackups) =>
     ),
     output,
     readOnly: false,
-    approval: 'none',
     audit: ['ClusterId'],
     async run({ ClusterId: wanted }, call) {
       const made = await clusters.make({ ...(wanted !== undefined && { only: wanted }) });

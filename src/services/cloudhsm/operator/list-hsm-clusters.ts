@@ -39,7 +39,6 @@ export const listHsmClusters = (clusters: Pick<ClusterDirectory, 'everywhere'>) 
     input: structure({}),
     output,
     readOnly: true,
-    approval: 'none',
     audit: [],
     async run() {
       return { Clusters: (await clusters.everywhere()).map(shown) };

@@ -1,4 +1,5 @@
 import { ServiceError } from '../../../core/errors.ts';
+import { rootArn } from '../../../core/ids.ts';
 import { SECRETS_TAG } from '../../../core/secrets-tag.ts';
 import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import { structure } from '../../../platform/service/operator/shapes.ts';
@@ -16,7 +17,6 @@ export const recordSavedSecrets = (clusters: Pick<Clusters, 'everywhere'>) =>
     input: structure({ ClusterId: { type: 'string', pattern: 'cluster-[2-7a-zA-Z]{11,16}' } }),
     output: structure({}),
     readOnly: false,
-    approval: 'none',
     audit: ['ClusterId'],
     async run({ ClusterId }, call) {
       const stored = (await Array.fromAsync(clusters.everywhere())).find(
@@ -29,6 +29,7 @@ export const recordSavedSecrets = (clusters: Pick<Clusters, 'everywhere'>) =>
         call.time,
         stored.value.secretsOn,
       );
+      call.record.resources.push(rootArn(stored.value.account));
       await call.commit(putCluster(stored, change));
       return {};
     },

@@ -14,7 +14,6 @@ export const findAliases = ({ rows }: Pick<Kms, 'rows'>) =>
     input: structure({}),
     output,
     readOnly: true,
-    approval: 'none',
     audit: [],
     run: async () => ({
       Aliases: await Array.fromAsync(scanAll(rows, aliasTable, ''), ({ id, value }) => {

@@ -19,15 +19,14 @@ export const resetKeyPolicy = (kms: Kms) =>
     output: structure({ KeyArn: text }),
     readOnly: false,
     approval: {
-      action: 'policy-reset',
       async describe({ Key }) {
-        const { value: key } = await findNamedKey(Key, kms);
+        const { value: key, version } = await findNamedKey(Key, kms);
         await requireUnmanageable(key, kms);
         const effects = [
           `Replace the policy of ${arnOf(key)} with the default one.`,
           `The root of account ${key.account}, and everyone whom its IAM policies allow, can then use and delete the key.`,
         ];
-        return { effects, accounts: [key.account] };
+        return { effects, accounts: [key.account], boundTo: [version] };
       },
     },
     audit: ['Key'],

@@ -11,7 +11,6 @@ export const claimStorage = (upkeep: BucketUpkeep | undefined) =>
     input: structure({}),
     output: structure({}),
     readOnly: false,
-    approval: 'none',
     audit: [],
     async run() {
       if (upkeep === undefined)

@@ -36,7 +36,6 @@ export const startStorageCheck = (check: StorageCheck) =>
     input: structure({}),
     output: structure({}),
     readOnly: false,
-    approval: 'none',
     audit: [],
     run(_, call) {
       if (check.start(call)) return {};
@@ -51,7 +50,6 @@ export const describeStorageCheck = (check: StorageCheck) =>
     input: structure({}),
     output,
     readOnly: true,
-    approval: 'none',
     audit: [],
     run() {
       const { state } = check;

@@ -1,0 +1,125 @@
+/**
+ * What each operation of the operator's socket reveals, and where it writes. An operation compiles only if it has a
+ * row here. Its need for approval and for an entry in a tenant's log follows from that row, and
+ * docs/reference/operator-operations.md is generated from it. Declare the most that any input can cause, including
+ * through errors, counts and hashes.
+ */
+import type { CoveredAction } from '../custodians/rules.ts';
+
+/** One operator may see these alone. */
+export const openlyRevealed = {
+  nothing: 'nothing beyond its own outcome',
+  server: 'the state of the server, its backups and its orders',
+  inventory: 'the names, usage and permissions of accounts, users, keys, buckets, volumes and clusters',
+  log: 'the log, whose entries name the resources that calls have used, including objects',
+  damage: 'the names of objects whose content is damaged or missing',
+  released: 'what an approved action has released, and nothing before that approval',
+} as const;
+
+export const guardedRevealed = {
+  content: "a tenant's content, or the names and sizes of its objects",
+  credential: 'a credential of an account',
+} as const;
+
+/** One operator may change these alone. */
+export const openlyWritten = {
+  nothing: 'nothing but its entry in the log',
+  server: "the server's own state and files, in places that the caller does not choose",
+  'lone-snapshot': 'a new folder below the one that the setting `lone-snapshots` names',
+  account: 'limits or records of one account, without giving access to its data or destroying any',
+  sessions: 'the sessions of all accounts, which it can only end',
+  development: 'everything, but it exists only with `--dev`, where there are no custodians',
+} as const;
+
+export const guardedWritten = {
+  access: 'who has access to one account',
+  safeguards: 'what protects all tenants: the seal, rules, settings, backups, log, clock or notices',
+} as const;
+
+type OpenlyRevealed = keyof typeof openlyRevealed;
+type OpenlyWritten = keyof typeof openlyWritten;
+type GuardedRevealed = keyof typeof guardedRevealed;
+type GuardedWritten = keyof typeof guardedWritten;
+
+/** It has the `action` whose rule approves it exactly if it reveals or writes something guarded. */
+export type Declaration =
+  | { readonly reveals: OpenlyRevealed; readonly writes: OpenlyWritten; readonly action?: never }
+  | { readonly reveals: OpenlyRevealed; readonly writes: GuardedWritten; readonly action: CoveredAction }
+  | {
+      readonly reveals: GuardedRevealed;
+      readonly writes: OpenlyWritten | GuardedWritten;
+      readonly action: CoveredAction;
+    };
+
+/** Returns whose logs get a call. With `approved`, they are the accounts in the description of an approved call. */
+export function tenantLogOf({ writes, action }: Declaration): 'account' | 'all' | 'approved' | 'none' {
+  if (writes === 'account' || writes === 'access') return 'account';
+  if (writes === 'sessions') return 'all';
+  return action === undefined ? 'none' : 'approved';
+}
+
+export const declarations = {
+  AcceptRows: { reveals: 'nothing', writes: 'safeguards', action: 'restore' },
+  AcknowledgeClock: { reveals: 'server', writes: 'safeguards', action: 'clock' },
+  AddExportReceipt: { reveals: 'inventory', writes: 'account' },
+  AddSealSlot: { reveals: 'server', writes: 'safeguards', action: 'seal' },
+  AnnounceRootRecipient: { reveals: 'inventory', writes: 'access', action: 'credentials' },
+  ApproveSettings: { reveals: 'server', writes: 'safeguards', action: 'settings' },
+  AskCustody: { reveals: 'inventory', writes: 'nothing' },
+  BackUpHsmClusters: { reveals: 'inventory', writes: 'server' },
+  BeginNewLog: { reveals: 'server', writes: 'safeguards', action: 'restore' },
+  CheckRows: { reveals: 'inventory', writes: 'nothing' },
+  ClaimStorage: { reveals: 'server', writes: 'server' },
+  CompareEncryption: { reveals: 'inventory', writes: 'nothing' },
+  CreateAccessKey: { reveals: 'credential', writes: 'access', action: 'credentials' },
+  CreateAccount: { reveals: 'credential', writes: 'access', action: 'accounts' },
+  CreateBackup: { reveals: 'server', writes: 'lone-snapshot' },
+  CreateCheckpoint: { reveals: 'server', writes: 'server' },
+  DelayOrderNotice: { reveals: 'server', writes: 'safeguards', action: 'disclose' },
+  DeleteBackup: { reveals: 'server', writes: 'safeguards', action: 'erase-backups' },
+  DescribeBackup: { reveals: 'server', writes: 'nothing' },
+  DescribeCustodians: { reveals: 'server', writes: 'nothing' },
+  DescribeDomain: { reveals: 'server', writes: 'nothing' },
+  DescribeOrder: { reveals: 'released', writes: 'nothing' },
+  DescribeSeal: { reveals: 'server', writes: 'nothing' },
+  DescribeStorageCheck: { reveals: 'damage', writes: 'nothing' },
+  DiscardOrderArchive: { reveals: 'nothing', writes: 'server' },
+  EraseStorage: { reveals: 'server', writes: 'server' },
+  ExplainCustody: { reveals: 'inventory', writes: 'nothing' },
+  FindAliases: { reveals: 'inventory', writes: 'nothing' },
+  GetStatus: { reveals: 'server', writes: 'nothing' },
+  GetStorageUsage: { reveals: 'inventory', writes: 'nothing' },
+  ListAccess: { reveals: 'inventory', writes: 'nothing' },
+  ListAccessKeys: { reveals: 'inventory', writes: 'nothing' },
+  ListAccounts: { reveals: 'inventory', writes: 'nothing' },
+  ListAllOrders: { reveals: 'released', writes: 'nothing' },
+  ListBackups: { reveals: 'server', writes: 'nothing' },
+  ListHsmClusters: { reveals: 'inventory', writes: 'nothing' },
+  ListOrderItems: { reveals: 'released', writes: 'nothing' },
+  OpenOrder: { reveals: 'inventory', writes: 'server' },
+  ProduceOrder: { reveals: 'content', writes: 'server', action: 'disclose' },
+  PromoteServer: { reveals: 'server', writes: 'safeguards', action: 'restore' },
+  PruneBackup: { reveals: 'server', writes: 'safeguards', action: 'erase-backups' },
+  PutRules: { reveals: 'server', writes: 'safeguards', action: 'rules' },
+  ReadJournal: { reveals: 'log', writes: 'nothing' },
+  ReadOrderArchive: { reveals: 'released', writes: 'nothing' },
+  ReadTiles: { reveals: 'server', writes: 'nothing' },
+  ReadTree: { reveals: 'server', writes: 'nothing' },
+  RecordSavedSecrets: { reveals: 'nothing', writes: 'account' },
+  RejectOrder: { reveals: 'nothing', writes: 'server' },
+  ReloadSettings: { reveals: 'server', writes: 'server' },
+  RemoveSealSlot: { reveals: 'server', writes: 'safeguards', action: 'seal' },
+  ReportCustody: { reveals: 'inventory', writes: 'nothing' },
+  Reset: { reveals: 'nothing', writes: 'development' },
+  ResetKeyPolicy: { reveals: 'inventory', writes: 'access', action: 'policy-reset' },
+  ResumeAccount: { reveals: 'log', writes: 'access', action: 'restore' },
+  ReviewAction: { reveals: 'nothing', writes: 'server' },
+  RevokeSessions: { reveals: 'server', writes: 'sessions' },
+  RotateDomainKey: { reveals: 'server', writes: 'server' },
+  RotateSeal: { reveals: 'server', writes: 'safeguards', action: 'seal' },
+  SetStorageLimit: { reveals: 'nothing', writes: 'account' },
+  StartStorageCheck: { reveals: 'nothing', writes: 'server' },
+  Unseal: { reveals: 'server', writes: 'server' },
+} as const satisfies Readonly<Record<string, Declaration>>;
+
+export type DeclaredName = keyof typeof declarations;
