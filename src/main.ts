@@ -106,6 +106,11 @@ const commands = new Map<string, (program: Command) => Promise<void>>([
       (await import('./cli/backup.ts')).registerBackup(program, {
         flags,
         seal: (given) => settingsFor(given).seal,
+        requireSealOpens: async (given, point) =>
+          (await import('./seal/supervisor/restore-check.ts')).requireSealOpens(
+            settingsFor(given).seal,
+            point,
+          ),
         store: settingsFor,
         bucket: (given, backup) => assertDefined(backupBucket(settingsFor({ ...given, backup })), 'bucket'),
         key: async (given, findShares) =>

@@ -145,3 +145,12 @@ export const openingSlots = (state: SealState) => [
   ...state.RemovedSlots.filter((each) => each.Generation === state.Generation),
   ...otherSeals(state).flatMap((each) => each.Slots),
 ];
+
+/** What a seal must open for a server to start on a point of a backup. */
+export interface SealedPoint {
+  readonly generation: number;
+  /** Milliseconds since the epoch. */
+  readonly time: number;
+  /** The blob of docs/formats/domain-state.md. */
+  readonly domainState: Uint8Array;
+}

@@ -19,6 +19,7 @@ import { DataFolderError, openDataFolder } from '../platform/files/data-folder.t
 import { withDiskSpace } from '../platform/files/disk-space.ts';
 import { lockholmVersion } from '../platform/files/version.ts';
 import { createSeal } from '../seal/supervisor/create.ts';
+import { recordSealOwner, requireUnusedSeal } from '../seal/supervisor/owner.ts';
 import { ServerSeal } from '../seal/supervisor/server-seal.ts';
 import { backupBucket } from '../settings/backup.ts';
 import { remoteHsmHosts } from '../settings/hsm-hosts.ts';
@@ -61,6 +62,7 @@ export async function serve(
   if (settings.init !== null) await checkInit(settings.init);
   if (settings.store !== null) checkNodeStart(settings);
   await refuseEarlierFolder(settings.data);
+  if (settings.store === null && !holdsData(settings.data)) requireUnusedSeal(settings.seal, settings.data);
   await checkFirstStart(settings);
   for (const { key } of remoteHsmHosts(settings)) (await readPresharedKey(key)).fill(0);
   if (settings.volumeHost !== null) (await readPresharedKey(settings.volumeHostKey, VOLUME_HOST)).fill(0);
@@ -88,9 +90,10 @@ export async function serve(
     place,
     ready: Promise.withResolvers<Addresses>(),
   }));
-  const ready = Promise.all(nodes.map((node) => node.ready.promise)).then(([first]) =>
-    assertDefined(first, 'node'),
-  );
+  const ready = Promise.all(nodes.map((node) => node.ready.promise)).then(([first]) => {
+    if (!settings.dev) recordSealOwner(settings.seal, data);
+    return assertDefined(first, 'node');
+  });
   let refusal: string | undefined;
   const supervisor = superviseNodes(
     nodes.map(({ place, ready }) => ({

@@ -3,14 +3,14 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { copyFileSync, readFileSync, rmSync } from 'node:fs';
+import { copyFileSync, existsSync, readFileSync, rmSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import { after, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { type DomainState, openDomainState } from '../../src/engine/domain-state.ts';
 import { domainKeyOf } from '../../src/engine/protocol/token-header.ts';
 import { rowIsAuthentic } from '../../src/engine/rows.ts';
-import { loadSeal, openByFile } from '../../src/engine/seal/file.ts';
+import { createSealFile, loadSeal, openByFile } from '../../src/engine/seal/file.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
 import type { Row } from '../../src/platform/database/contract.ts';
 import { decodeState } from '../../src/seal/domain-keys/state-row.ts';
@@ -138,7 +138,12 @@ test('the repository continues, and each point opens with the seal of its time',
     ['earlier', before, 'seal.generation-1', 'seal'],
     ['later', undefined, 'seal', 'seal.generation-1'],
   ] as const) {
-    assert.deepEqual((await site.restore(name, at)).losses, []);
+    const when = at === undefined ? [] : ['--at', new Date(at).toISOString()];
+    const restore = (file: string) =>
+      lockholm(['backup', 'restore', path('repo'), '--data', path(name), '--seal', path(file), ...when]);
+    assert.ok((await restore(other)).stderr.includes(`. ${path(seal)} does: name it with --seal`));
+    assert.ok(!existsSync(path(name)));
+    assert.equal((await restore(seal)).code, 0);
     const start = (file: string) => site.start(name, 'repo', { args: ['--seal', path(file)] });
     await assert.rejects(start(other), /not the one that this database was made with/);
     await (await start(seal)).stop();
@@ -146,6 +151,20 @@ test('the repository continues, and each point opens with the seal of its time',
   assert.equal((await lockholm(['backup', 'verify', path('repo')])).code, 0);
   await site.operator('PruneBackup');
   await assert.rejects(site.restore('pruned', before), /no point/);
+});
+
+test('a restore refuses the seal of another server, and a new server refuses the seal of this one', async () => {
+  createSealFile(path('foreign'));
+  const restore = ['backup', 'restore', path('repo'), '--data', path('typo'), '--seal', path('foreign')];
+  assert.match((await lockholm(restore)).stderr, /does not open the point .* generation 2 of the seal/);
+  const serve = ['serve', '--data', path('typo'), '--listen', '127.0.0.1:0', '--seal'];
+  copyFileSync(path('seal'), path('later/seal'));
+  for (const seal of ['seal', 'later/seal']) {
+    const { code, stderr } = await lockholm([...serve, path(seal)]);
+    assert.equal(code, 1);
+    assert.match(stderr, /has no data, but the seal .* belongs to a server/);
+  }
+  assert.ok(!existsSync(path('typo')));
 });
 
 test('twenty kills during rotations lose nothing', async () => {

@@ -6,6 +6,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { REFUSAL_MESSAGE } from '../../src/platform/audit/fresh-rows/fresh-rows.ts';
+import { ownerNotePath } from '../../src/seal/supervisor/owner.ts';
 import { lockholmMain, programEnvironment } from './environment.ts';
 import { NODES_DATABASE } from './one-server.ts';
 
@@ -75,6 +76,9 @@ export async function startProcess(
   const data = options.data ?? join(folder, 'data');
   const listen = options.listen ?? '127.0.0.1:0';
   const args = [...(options.args ?? []), ...objectFlags(data, options.args)];
+  // Many tests give one seal to several new servers, which needs the step that the refusal names.
+  if (args.includes('--seal'))
+    rmSync(ownerNotePath(args[args.lastIndexOf('--seal') + 1] ?? ''), { force: true });
   const child = spawn(
     process.execPath,
     [options.program ?? lockholmMain, 'serve', '--data', data, '--listen', listen, ...args],

@@ -16,9 +16,11 @@ import type { EncodedEvent } from '../../platform/audit/contract.ts';
 import type { BucketSettings } from '../../platform/bucket/settings.ts';
 import type { Database } from '../../platform/database/postgres/database.ts';
 import { requireEmpty } from '../../platform/database/postgres/loader.ts';
+import { openReadOnly } from '../../platform/database/sqlite/inspect.ts';
 import type { StoreLoader } from '../../platform/database/sqlite/loader.ts';
 import { openDiskMap, openStoreLoader } from '../../platform/database/sqlite/loader.ts';
 import { isEarlierSchema } from '../../platform/database/sqlite/migrate.ts';
+import { Reads } from '../../platform/database/sqlite/reads.ts';
 import type { Table } from '../../platform/database/table.ts';
 import {
   JOURNAL_FOLDER,
@@ -31,6 +33,8 @@ import {
 import { openDataFolder } from '../../platform/files/data-folder.ts';
 import { syncFolder } from '../../platform/files/durable-file.ts';
 import { ignoreMissing } from '../../platform/files/missing-files.ts';
+import { decodeState, domainRow } from '../../seal/domain-keys/state-row.ts';
+import type { SealedPoint } from '../../seal/state.ts';
 import type { ClusterImage } from '../../services/cloudhsm/index.ts';
 import { BackupError, damagedFile } from '../errors.ts';
 import type { Archive } from '../repository/archive.ts';
@@ -74,6 +78,8 @@ export interface RestoreOptions {
   readonly inPlace?: boolean | undefined;
   /** Called before the long work, with the time that will be restored and the losses known so far. */
   readonly chosen?: (time: number, losses: readonly string[]) => void;
+  /** Called before content is copied. It rejects if the server could not start with the operator's seal. */
+  readonly checkSeal?: (point: SealedPoint) => Promise<void>;
   /** Called with the number of bytes read so far. */
   readonly progress?: (bytes: number) => void;
 }
@@ -189,6 +195,7 @@ async function restorePoint(
   await applyPlan(repository, plan, files, store.put);
   store.finish(point.position);
   await refuseEarlierFolder(files.folder, `the backup ${path}`);
+  await options.checkSeal?.(readSealedPoint(files.folder, point));
   await writeFile(nodePath(files.folder), `${point.node}\n`, { mode: 0o600 });
   // `restoreVolumes` reads the manifests of captures.
   await findWanted(
@@ -236,6 +243,12 @@ async function restorePoint(
     keepsVolumeHost: volumes === undefined && (await hasDisks(files.folder)),
     lastComplete: wanted.entries('').next().done ? undefined : await lastCompleteTime(repository, point),
   };
+}
+
+function readSealedPoint(folder: string, { seal: generation = 1, time }: Point): SealedPoint {
+  using db = openReadOnly(storePath(folder), false);
+  const row = new Reads(db).get(domainRow.table, domainRow.id);
+  return { generation, time, domainState: row === undefined ? new Uint8Array() : decodeState(row).blob };
 }
 
 /** Appends the events that had no index at the time of a point. They get the next indexes. */

@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import { RepositoryCipher } from '../../backup/repository/cipher.ts';
 import { BucketClient } from '../../platform/bucket/client.ts';
 import type { BucketSettings } from '../../platform/bucket/settings.ts';
-import type { BackupKey, SealState } from '../../seal/state.ts';
+import type { BackupKey, SealedPoint, SealState } from '../../seal/state.ts';
 import { readText } from '../custodians/files.ts';
 import type { StoreSettings } from '../database.ts';
 import { quoteForShell } from '../output.ts';
@@ -15,6 +15,7 @@ import { decryptShares } from '../unseal.ts';
 export interface BackupSettings {
   readonly flags: readonly ServeFlag[];
   seal(flags: Flags): string;
+  requireSealOpens(flags: Flags, point: SealedPoint): Promise<void>;
   readonly store: StoreSettings;
   bucket(flags: Flags, url: string): BucketSettings;
   key(flags: Flags, findShares: (state: SealState) => Promise<readonly string[]>): Promise<BackupKey>;

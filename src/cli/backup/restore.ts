@@ -106,6 +106,7 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
         database: postgres?.database,
         inPlace,
         volumeData,
+        checkSeal: (point) => settings.requireSealOpens(settingFlags(self), point),
         progress: (bytes) => line.show(`${readableSize(bytes)} read`),
         chosen(time, known) {
           line.end();

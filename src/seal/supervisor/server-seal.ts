@@ -28,7 +28,7 @@ import type { BackupKey, SealChange, SealReply, SealRequest, SealState, SlotStat
 import { changeSeal, closed, formerSlot, type OpenSeal, openByProgram } from './changes.ts';
 import type { SealSettings } from './program.ts';
 
-const retiredPath = (path: string, generation: number): string => `${path}.generation-${generation}`;
+export const retiredPath = (path: string, generation: number): string => `${path}.generation-${generation}`;
 
 export class ServerSeal {
   readonly #path: string;
