@@ -15,7 +15,7 @@ export const custodyOperations = (api: SharedApi) =>
     .filter(({ name }) => name in api)
     .map(({ name, input, output }) =>
       operatorOperation({
-        name,
+        name: name as keyof SharedApi,
         input,
         output: output as StructureShape,
         readOnly: true,

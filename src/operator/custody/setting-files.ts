@@ -34,6 +34,7 @@ const hsmHostKey = {
 const settingFiles = {
   data: 'collected',
   backup: 'collected',
+  loneSnapshots: 'collected',
   seal: 'collected',
   sealCommand: 'collected',
   sealPkcs11: 'collected',

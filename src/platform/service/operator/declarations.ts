@@ -120,6 +120,7 @@ export const declarations = {
   SetStorageLimit: { reveals: 'nothing', writes: 'account' },
   StartStorageCheck: { reveals: 'nothing', writes: 'server' },
   Unseal: { reveals: 'server', writes: 'server' },
+  UpdateAccessKey: { reveals: 'inventory', writes: 'access', action: 'credentials' },
 } as const satisfies Readonly<Record<string, Declaration>>;
 
 export type DeclaredName = keyof typeof declarations;
