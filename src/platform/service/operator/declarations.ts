@@ -106,6 +106,7 @@ export const declarations = {
   ReadTiles: { reveals: 'server', writes: 'nothing' },
   ReadTree: { reveals: 'server', writes: 'nothing' },
   RecordSavedSecrets: { reveals: 'nothing', writes: 'account' },
+  RecountStorage: { reveals: 'server', writes: 'server' },
   RejectOrder: { reveals: 'nothing', writes: 'server' },
   ReloadSettings: { reveals: 'server', writes: 'server' },
   RemoveSealSlot: { reveals: 'server', writes: 'safeguards', action: 'seal' },
