@@ -52,9 +52,11 @@ export class ApiClient {
   readonly #profile: Profile;
   /** The options that selected the profile, for commands in messages. */
   readonly target: Partial<ProfileOptions>;
+  readonly accessKeyId: string;
 
   constructor(profile: Profile, target: Partial<ProfileOptions> = {}) {
     this.target = target;
+    this.accessKeyId = profile.credentials.accessKeyId;
     this.#profile = profile;
   }
 

@@ -115,7 +115,8 @@ test("retention, after which a tenant's check fails only if it had not seen the 
   await server.kill();
   server = await startProcess({ data, args, env });
   await requireNoAlarm(server);
-  assert.equal((await check()).hasGap, true);
-  await assert.rejects(check(early.saved), /have expired, but the last check ended/);
-  await check(late.saved);
+  const { earlier, incomplete } = await check();
+  assert.deepEqual([Object(earlier).days, incomplete], [1, []]);
+  await assert.rejects(check(early.saved), /have expired or were left out, but the last check ended/);
+  assert.deepEqual((await check(late.saved)).incomplete, []);
 });

@@ -1,23 +1,14 @@
 /** Verifies a recorded export and a recorded report, and each way in which a server or a thief could change them. */
 import assert from 'node:assert/strict';
-import { generateKeyPairSync, hash, sign } from 'node:crypto';
+import { hash, sign } from 'node:crypto';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Readable } from 'node:stream';
 import { test } from 'node:test';
-import { ApprovalCheck } from '../../src/cli/audit/approvals.ts';
-import { checkLog, type Expected } from '../../src/cli/audit/tenant/check.ts';
 import { type Entry, type Head, readEvidence } from '../../src/cli/audit/tenant/evidence.ts';
-import { canonicalJson } from '../../src/core/canonical-json.ts';
-import {
-  type Checkpoint,
-  checkpointText,
-  parseCheckpoint,
-  statementMessage,
-} from '../../src/core/tlog/checkpoint.ts';
+import { parseCheckpoint, statementMessage } from '../../src/core/tlog/checkpoint.ts';
 import { TlogError } from '../../src/core/tlog/merkle.ts';
-import { parseNote, parseVerifierKey, signatureLine, verifierKey } from '../../src/core/tlog/note.ts';
+import { parseNote, parseVerifierKey, verifierKey } from '../../src/core/tlog/note.ts';
 import { custodyApi } from '../../src/custody/api.ts';
 import { describeLog, ONLY_IN_LOG, witnessNotes } from '../../src/custody/report/checkpoint.ts';
 import { unpackReport } from '../../src/custody/report/packed.ts';
@@ -29,9 +20,17 @@ import {
   verifySignedReport,
 } from '../../src/custody/report/signed.ts';
 import { reviewAction } from '../../src/operator/custodians/operations/review-action.ts';
-import type { Statement } from '../../src/platform/service/custodians/actions.ts';
-import type { Rules } from '../../src/platform/service/custodians/rules.ts';
-import { person, signedBy, testRules } from '../support/custodians.ts';
+import { signedBy } from '../support/custodians.ts';
+import {
+  approvalBy,
+  checkRecords as check,
+  keyOf,
+  LOG,
+  privateKey,
+  rules,
+  SERVER,
+  signedNote,
+} from './forged-log.ts';
 
 const vectors = join(import.meta.dirname, '../vectors');
 const records = await Array.fromAsync(readEvidence(join(vectors, 'log-export.jsonl')));
@@ -41,22 +40,6 @@ const [isDigest, isWarrant] = [isNamed('AccountDigest'), isNamed('OrderItemDiscl
 const digests = entries.flatMap((entry, i) => (isDigest(entry) ? [i] : []));
 const stranger = (type: 'log' | 'witness') => verifierKey(type, 'stranger.test', Buffer.alloc(32, 9));
 
-const { publicKey, privateKey } = generateKeyPairSync('ed25519');
-const keyOf = (origin: string) =>
-  verifierKey('log', origin, publicKey.export({ format: 'der', type: 'spki' }).subarray(-32));
-function signedNote(checkpoint: Checkpoint): string {
-  const text = checkpointText(checkpoint);
-  return `${text}\n${signatureLine(keyOf(checkpoint.origin), sign(null, Buffer.from(text), privateKey))}`;
-}
-
-const check = (changed: readonly unknown[], expected: Partial<Expected> = {}) =>
-  checkLog(Readable.from(changed), {
-    key: undefined,
-    witnesses: [],
-    saved: undefined,
-    acceptsLoss: false,
-    ...expected,
-  });
 const withEntries = (changed: readonly unknown[], more = {}) => [{ ...head, ...more }, ...changed, end];
 const withWarrant = (change: (entry: Entry) => object) =>
   withEntries(entries.map((entry) => (isWarrant(entry) ? change(entry) : entry)));
@@ -78,10 +61,10 @@ function withDigest(members: object, at: number) {
 }
 
 test('the recorded export is complete, and its state can be used again', async () => {
-  const { entries: count, approvals, approvalsWithoutRules, hasGap, saved, size } = await check(records);
+  const { entries: count, approvals, incomplete, earlier, saved, size } = await check(records);
   assert.deepEqual(
-    [count, approvals, approvalsWithoutRules, hasGap],
-    [entries.length - digests.length, 2, 0, false],
+    [count, approvals, incomplete, earlier],
+    [entries.length - digests.length, 2, [], undefined],
   );
   assert.equal((await check(records, { saved })).extended, size);
 });
@@ -178,108 +161,17 @@ test('a log that does not extend the saved checkpoint is refused, even under the
     );
 });
 
-test('expiry is reported, and fails the check if it took unchecked entries', async () => {
+test('expiry that an earlier version did not log is incomplete, and fails the check if it took unchecked entries', async () => {
   const First = entries.at((digests.at(-1) ?? 0) + 1)?.Index;
   const expired = withEntries(entries.slice(digests.at(-1)), { First });
-  const { hasGap, saved } = await check(expired);
-  assert.ok(hasGap);
+  const { incomplete, saved } = await check(expired);
+  assert.match(incomplete.join(), /records no retention/);
   const old = { ...saved, digest: { leaf: 'ff', to: 1 } };
-  await assert.rejects(check(expired, { saved: old }), /have expired, but the last check ended at 1/);
+  await assert.rejects(
+    check(expired, { saved: old }),
+    /have expired or were left out, but the last check ended at 1/,
+  );
   assert.match((await check(expired, { saved: old, acceptsLoss: true })).acceptedLoss ?? '', /expired/);
-});
-
-const [SERVER, LOG] = [crypto.randomUUID(), crypto.randomUUID()];
-const rules: Rules = { ...testRules, people: [...testRules.people, person('fay', 'custodian', 'reviewer')] };
-const laterRules: Rules = { ...rules, people: [...testRules.people.slice(0, -1), person('gus', 'reviewer')] };
-const signedAs = (names: readonly string[], signatures: readonly string[]) =>
-  names.map((name, i) => ({ name, sshKey: person(name).sshKey, signature: signatures[i] }));
-
-function approvalBy(names: readonly string[], more: Partial<Statement> = {}) {
-  const statement: Statement = {
-    ...{ v: 1, server: SERVER, log: LOG, id: crypto.randomUUID(), action: 'seal', operation: 'RotateSeal' },
-    ...{
-      input: {},
-      effects: ['Rotate.'],
-      requester: 'ana',
-      reason: 'a test',
-      notAfter: '2026-01-01T00:00:00Z',
-    },
-    rules: hash('sha256', canonicalJson(rules)),
-    ...more,
-  };
-  const { signatures } = signedBy({ statement, signatures: [] }, ...names);
-  const approvers = names.filter((name) => name !== 'ana' && name !== 'gus');
-  return { statement, signatures: signedAs(names, signatures), approvers };
-}
-type Approval = ReturnType<typeof approvalBy>;
-const putRules = (next: Rules) =>
-  ({ action: 'rules', operation: 'PutRules', input: { Rules: JSON.stringify(next) } }) as const;
-const firstRules = () =>
-  approvalBy(
-    rules.people.map(({ name }) => name),
-    { ...putRules(rules), rules: '' },
-  );
-
-const event = (name: string, additionalEventData: object, requestId = 'call') =>
-  ({ envelope: { type: 'LockholmEvent', name, requestId }, body: { additionalEventData } }) as never;
-const ran = (approval: Approval, changed = {}) =>
-  event(approval.statement.operation, { approval: { ...approval, ...changed } });
-function reviewed(approval: Approval, name: string, changed = {}) {
-  const finding = { verdict: 'justified', note: 'I saw the ticket.' } as const;
-  const { signatures } = signedBy({ statement: approval.statement, finding, signatures: [] }, name);
-  return event(
-    'ReviewAction',
-    { approval, review: { ...signedAs([name], signatures)[0], ...finding, ...changed } },
-    'later',
-  );
-}
-function countApprovals(events: readonly never[], current: Rules = rules) {
-  const approvals = new ApprovalCheck({ origin: `lockholm/${SERVER}/${LOG}` }, JSON.stringify(current));
-  for (const each of events) approvals.add(each, 'the entry');
-  return Object.values(approvals.counts);
-}
-
-test('an approval needs valid signatures and a quorum, and serves one call of this server', () => {
-  const approval = approvalBy(['ana', 'ben']);
-  assert.deepEqual(countApprovals([ran(firstRules()), ran(approval), ran(approval)]), [2, 0, 0, 0]);
-  assert.deepEqual(countApprovals([ran(approval)], laterRules), [1, 0, 1, 0]);
-  for (const [events, message] of [
-    [
-      [ran(approval, { statement: { ...approval.statement, reason: 'another' } })],
-      /signature of ana is not valid/,
-    ],
-    [[ran(approvalBy(['ana']))], /Too few approvals/],
-    [[ran(approvalBy([], { rules: 'unknown' }))], /no signatures/],
-    [[ran(approval, { approvers: ['zoe'] })], /other people/],
-    [[ran(approval, { signatures: 7 })], /malformed/],
-    [[ran(approvalBy(['ana', 'ben'], { server: LOG }))], /another server/],
-    [[event('CreateAccessKey', { approval })], /it was given for RotateSeal/],
-    [[ran(approval), event('RotateSeal', { approval }, 'again')], /it was used before/],
-    [[ran(approval), ran(approval, { approvers: [] })], /differs from its earlier copy/],
-    [[ran(firstRules()), ran(firstRules())], /the server had some/],
-    [[event('ProduceOrder', {})], /the entry has no approval/],
-  ] as const)
-    assert.throws(() => countApprovals(events), { name: 'TlogError', message });
-});
-
-test('a review needs the signature of a reviewer who took no part, under the same rules or later ones', () => {
-  const approval = approvalBy(['ana', 'fay']);
-  const change = approvalBy(['ana', 'ben', 'dee', 'gus'], putRules(laterRules));
-  assert.deepEqual(countApprovals([reviewed(approval, 'rae'), reviewed(approval, 'rae')]), [1, 1, 0, 0]);
-  assert.deepEqual(countApprovals([ran(change), reviewed(approval, 'gus')]), [2, 1, 0, 0]);
-  assert.deepEqual(countApprovals([reviewed(approval, 'zoe')], laterRules), [1, 0, 1, 1]);
-  assert.deepEqual(countApprovals([event('ReviewAction', { review: {} })]), [0, 0, 0, 1]);
-  for (const [each, message] of [
-    [
-      reviewed(approval, 'rae', { verdict: 'unjustified' }),
-      /the review in the entry is wrong: the signature of rae/,
-    ],
-    [reviewed(approval, 'rae', { name: 'fay' }), /fay is not a reviewer, or took part/],
-    ...['fay', 'cho', 'gus'].map(
-      (name) => [reviewed(approval, name), /not a reviewer, or took part/] as const,
-    ),
-  ] as const)
-    assert.throws(() => countApprovals([each]), { name: 'TlogError', message });
 });
 
 test('a finding is refused if its entry would lose the signatures', async () => {

@@ -184,15 +184,20 @@ test('an export replaces no file, and mistaken files are explained', async () =>
 
 test('a stale checkpoint and malformed replies are refused', async () => {
   const stale = await client().call(model, 'GetCheckpoint', {});
-  const answering = (replies: Record<string, () => unknown>) => {
+  const answering = (replies: Record<string, (input: never) => unknown>) => {
     const real = client();
     const forged = async (_: never, name: 'ListEvents', input: never) =>
-      replies[name]?.() ?? real.call(model, name, input);
+      replies[name]?.(input) ?? real.call(model, name, input);
     return checkLog(fetchEvidence({ call: forged as never }, undefined), expecting());
   };
   const GetCheckpoint = () => stale;
+  const expiring = async (input: never) => ({
+    ...(await client().call(model, 'GetCheckpoint', input)),
+    First: stale.Size,
+  });
   for (const [replies, message] of [
     [{ GetCheckpoint }, /the checkpoint is stale/],
+    [{ GetCheckpoint: expiring }, /have expired, but its log says that it has all from 0 on/],
     [{ GetCheckpoint: () => ({}) }, /checkpoint is malformed/],
     [{ GetCheckpoint: () => JSON.parse('<') }, /reply to GetCheckpoint is malformed/],
     [{ GetCheckpoint, ListLogEntries: () => ({ Entries: [], Next: 0 }) }, /do not advance/],
@@ -238,7 +243,7 @@ test(
     // A tenant that saved nothing must learn of it too, because no witness objects to the new log.
     const tenant = `--profile acme --endpoint-url ${server.endpoint}`;
     const { code, stderr } = await run(`audit verify ${tenant} --state first --quiet`);
-    assert.equal(code, 0);
+    assert.equal(code, 4);
     assert.match(stderr, /WARNING: At 20.* began a new log.*\nAccess that you revoked/);
     assert.match((await run(`custody report ${tenant}`)).stdout, /WARNING: The operator began a new log/);
     await run(`custody report ${tenant} --signed warned.json`);

@@ -26,10 +26,12 @@ async function checkDigests(entries: AsyncIterable<JournalEntry>, account: strin
   const own = (await Array.fromAsync(entries)).filter((entry) => entryAccount(entry) === account);
   let [from, previous] = [0, ''];
   return own.filter(isDigest).map((entry) => {
-    const { to } = parseDigest(entry);
+    const { start = Number.NaN, journal, ...digest } = parseDigest(entry);
+    const { to } = digest;
     const covered = own.filter((one) => from <= one.index && one.index < to && isDigested(one));
     const hash = digestHash(covered.map(({ envelope }) => leafHash(envelope)));
-    assert.deepEqual(parseDigest(entry), { from, to, count: covered.length, hash, previous });
+    assert.deepEqual(digest, { from, to, count: covered.length, hash, previous });
+    assert.ok(journal && covered.every(({ index }) => index >= start));
     [from, previous] = [to, leafHash(entry.envelope).toString('hex')];
     return covered.length;
   });

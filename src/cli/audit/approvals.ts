@@ -1,6 +1,5 @@
-/** Checks the approvals and reviews in a log, as the server did before it accepted them: docs/formats/approvals.md. */
-import { hash } from 'node:crypto';
-import { canonicalJson } from '../../core/canonical-json.ts';
+/** Replays the approvals and reviews of a log under the rules of their time: docs/formats/approvals.md, "Replay". */
+import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '../../core/errors.ts';
 import { findSshSigner } from '../../core/ssh-signature.ts';
 import type { Checkpoint } from '../../core/tlog/checkpoint.ts';
@@ -8,17 +7,27 @@ import { TlogError } from '../../core/tlog/merkle.ts';
 import { parseSignedFile, type SignedFile, signedText } from '../../operator/custodians/documents.ts';
 import { parseRules } from '../../operator/custodians/rules-file.ts';
 import { verifyFinding, verifyRequest } from '../../operator/custodians/verify.ts';
-import type { ParsedEvent } from '../../platform/audit/entry.ts';
+import { ENTRY_LOST, type ParsedEvent } from '../../platform/audit/entry.ts';
+import { JOURNAL_GAP } from '../../platform/audit/lockholm-event.ts';
 import type { ApprovedAction, Review, Signed } from '../../platform/service/custodians/actions.ts';
 import type { Rules } from '../../platform/service/custodians/rules.ts';
+import { ALWAYS_APPROVED, APPROVED_OPERATIONS, isExempt, ORDER_EFFECTS } from './approved-operations.ts';
+import { hashOf, RulesHistory } from './rules-history.ts';
+import type { SavedReplay } from './tenant/saved.ts';
 
-const hashOf = (value: object): string => hash('sha256', canonicalJson(value));
-/** These limits bound the memory that a hostile log can take. */
-const KEPT = { rules: 100, actions: 100_000 };
-/** These operations never run without an approval. */
-const ALWAYS_APPROVED = ['PutRules', 'ProduceOrder', 'DelayOrderNotice'];
-/** These events repeat the approval of an earlier call. */
-const REPEATING = ['OrderApproval', 'ReviewAction'];
+/** This limit bounds the memory that a hostile log can take. */
+const KEPT = 100_000;
+
+/** Each of these completes a sentence that begins with "The check could not". */
+const UNCHECKED = {
+  signers: 'check the signers of an approval, because the text of its rules is missing',
+  rules: 'tell whether the rules that an approval names were ever in force',
+  body: 'check the approval of an action, because its details are missing',
+  review: 'check a review, because its rules or its statement are missing',
+  order: 'find the approval of an order, which may be among the missing entries',
+  reuse: 'keep track of so many approvals and orders',
+  current: 'find the entry that put the current rules in force, so actions may lack their approval',
+} as const;
 
 interface SeenAction {
   readonly hash: string;
@@ -29,89 +38,186 @@ interface SeenAction {
 
 export class ApprovalCheck {
   /** The approvals and reviews whose signatures are valid. Copies of one count once. */
-  readonly counts = { approvals: 0, reviews: 0, approvalsWithoutRules: 0, uncheckedReviews: 0 };
+  readonly counts = { approvals: 0, reviews: 0 };
   readonly #server: string;
-  /** The signers name the hash of their rules, so the source of the text need not be trusted. */
-  readonly #rules = new Map<string, Rules>();
-  /** The rules that entries of the log put in force. */
-  readonly #enacted: Rules[] = [];
+  readonly #rules: RulesHistory;
   readonly #seen = new Map<string, SeenAction>();
+  /** For each account and approval, the id of the event that spent it. */
+  readonly #spent = new Map<string, string>();
+  readonly #approvedOrders = new Set<string>();
+  /** For each order whose approval has not come yet, its first entry. A delayed notice precedes the approval. */
+  readonly #awaitedOrders = new Map<string, string>();
+  /** For each reason, the first entry that it applies to. */
+  readonly #unchecked = new Map<keyof typeof UNCHECKED, string>();
+  /** Whether the replay has had every entry since the account was created, or since before there were custodians. */
+  #isWhole = false;
 
-  constructor({ origin }: Pick<Checkpoint, 'origin'>, currentRules: string | undefined) {
+  /** `rules` are the texts of the current rules and of earlier ones. Throws TlogError if one is malformed. */
+  constructor({ origin }: Pick<Checkpoint, 'origin'>, rules: readonly string[]) {
     this.#server = origin.split('/')[1] ?? '';
-    try {
-      const rules = currentRules === undefined ? undefined : parseRules(currentRules);
-      if (rules !== undefined) this.#rules.set(hashOf(rules), rules);
-    } catch (error) {
-      throw new TlogError('malformed', `the custodians’ rules are malformed: ${messageOf(error)}`);
-    }
+    this.#rules = new RulesHistory(rules);
   }
 
   /** Checks the next event of the log. Throws TlogError, which calls the entry `name`. */
-  add({ envelope, body }: ParsedEvent, name: string): void {
-    if (envelope.type !== 'LockholmEvent' || envelope.errorCode !== undefined || body === undefined) return;
-    const { approval, review } = (body.additionalEventData ?? {}) as {
+  add(event: ParsedEvent, name: string): void {
+    const { envelope, body } = event;
+    if (envelope.type !== 'LockholmEvent' || envelope.errorCode !== undefined) return;
+    if (envelope.name === JOURNAL_GAP || envelope.name === ENTRY_LOST) this.skip();
+    const { approval, review, orderId } = (body?.additionalEventData ?? {}) as {
       approval?: ApprovedAction;
       review?: Review;
+      orderId?: string;
     };
-    if (!approval) {
-      if (ALWAYS_APPROVED.includes(envelope.name)) throw new TlogError('mismatch', `${name} has no approval`);
-      // Earlier versions logged a review without the statement that its signature covers.
-      if (envelope.name === 'ReviewAction') this.counts.uncheckedReviews += 1;
-      return;
-    }
-    const seen = explain(`the approval in ${name}`, () => this.#addApproval(approval, envelope));
-    if (review) explain(`the review in ${name}`, () => this.#addReview(review, approval, seen));
+    if (body && ORDER_EFFECTS.includes(envelope.name)) this.#awaitOrder(String(orderId), name);
+    if (approval) {
+      const seen = explain(`the approval in ${name}`, () => this.#addApproval(approval, event, name));
+      if (review) explain(`the review in ${name}`, () => this.#addReview(review, approval, seen, name));
+    } else this.#addUnapproved(event, name);
   }
 
-  #addApproval(approval: ApprovedAction, { name, requestId }: ParsedEvent['envelope']): SeenAction {
-    const { log, id, operation } = approval.statement;
-    const isRepeated = REPEATING.includes(name);
+  /** Notes the hash of the rules that a digest states, before its entries. */
+  addDigest(rules: string): void {
+    this.#rules.noteStated(rules);
+  }
+
+  /** Notes that the next event creates the account whose log this is. */
+  beginAccount(): void {
+    this.#isWhole = true;
+  }
+
+  /** Notes that entries are missing at this point, which may have changed the rules. */
+  skip(): void {
+    this.#rules.inForce = undefined;
+    this.#isWhole = false;
+  }
+
+  /** Adds what an earlier check knew when it ended at this point. */
+  resume({ inForce, enacted, isWhole, spent, orders }: SavedReplay): void {
+    const later = [...this.#rules.enacted];
+    this.#rules.enacted.clear();
+    for (const name of [...enacted, ...later]) this.#rules.enacted.add(name);
+    this.#rules.inForce = inForce ?? this.#rules.inForce;
+    this.#isWhole ||= isWhole;
+    for (const [key, event] of Object.entries(spent)) this.#spent.set(key, event);
+    for (const order of orders) this.#approveOrder(order);
+  }
+
+  save(): SavedReplay {
+    const { inForce, enacted } = this.#rules;
+    return {
+      ...(inForce !== undefined && { inForce }),
+      enacted: [...enacted],
+      isWhole: this.#isWhole,
+      spent: Object.fromEntries(this.#spent),
+      orders: [...this.#approvedOrders],
+    };
+  }
+
+  /**
+   * Ends the replay, and returns sentences that say what could not be checked. `stated` is the hash of the rules in the
+   * last digest. Throws TlogError if an order has no approval.
+   */
+  end(stated?: string): readonly string[] {
+    const [order] = this.#awaitedOrders.values();
+    if (order !== undefined && this.#isWhole)
+      throw new TlogError('mismatch', `the order of ${order} has no approval`);
+    if (order !== undefined) this.#leaveUnchecked('order', order);
+    // This is not a failure, because rules can change between the last entry and its digest.
+    if (stated !== undefined && stated !== (this.#rules.inForce ?? stated))
+      this.#leaveUnchecked('current', 'the last digest');
+    return [...this.#unchecked].map(
+      ([reason, name]) => `The check could not ${UNCHECKED[reason]}: see ${name}.`,
+    );
+  }
+
+  #addUnapproved(event: ParsedEvent, name: string): void {
+    const { envelope, body } = event;
+    // Earlier versions logged a review without the statement that its signature covers.
+    if (envelope.name === 'ReviewAction') this.#leaveUnchecked('review', name);
+    if (!APPROVED_OPERATIONS.has(envelope.name)) return;
+    if (body === undefined) {
+      if (ALWAYS_APPROVED.includes(envelope.name)) this.skip();
+      this.#leaveUnchecked('body', name);
+      return;
+    }
+    if (isExempt(event)) return;
+    if (ALWAYS_APPROVED.includes(envelope.name) || !this.#rules.admit(''))
+      throw new TlogError('mismatch', `${name} has no approval`);
+  }
+
+  #addApproval(approval: ApprovedAction, event: ParsedEvent, name: string): SeenAction {
+    const { log, id, operation, input, rules } = approval.statement;
     const known = this.#seen.get(`${log}/${id}`);
     const seen = known ?? { hash: hashOf(approval) };
-    if (known === undefined) this.#verifyApproval(approval, isRepeated);
+    if (known === undefined) this.#verifySigners(approval, name);
     else if (known.hash !== hashOf(approval)) throw new Error('it differs from its earlier copy');
-    if (this.#seen.size < KEPT.actions) this.#seen.set(`${log}/${id}`, seen);
-    if (isRepeated) return seen;
-    if (name !== operation) throw new Error(`it was given for ${operation}`);
-    seen.call ??= requestId;
-    if (seen.call !== requestId) throw new Error('it was used before');
+    if (this.#canKeep(this.#seen, name)) this.#seen.set(`${log}/${id}`, seen);
+    // A review may reach an account that is younger than its action, so its rules may be unknown there.
+    if (event.envelope.name === 'ReviewAction') return seen;
+    // The notice of a delayed order repeats the approval of an earlier call.
+    if (event.envelope.name !== 'OrderApproval') this.#spend(approval, event, seen, name);
+    else if (!this.#rules.wasInForce(rules)) {
+      if (this.#isWhole) throw new Error('it names rules that were never in force');
+      this.#leaveUnchecked('rules', name);
+    }
+    if (operation === 'ProduceOrder' && this.#canKeep(this.#approvedOrders, name))
+      this.#approveOrder(String(input.OrderId));
     return seen;
   }
 
-  #verifyApproval(approval: ApprovedAction, isRepeated: boolean): void {
+  #verifySigners(approval: ApprovedAction, name: string): void {
     const file = requireSigned({ statement: approval.statement }, approval.signatures);
     const { statement } = file;
     if (statement.server !== this.#server) throw new Error('it was given for another server');
-    const rules = this.#rules.get(statement.rules);
-    const newRules =
-      statement.operation === 'PutRules' ? parseRules(String(statement.input.Rules)) : undefined;
-    if (statement.rules === '' && !isRepeated && this.#enacted.length > 0)
-      throw new Error('it appoints the first custodians, but the server had some');
-    if (rules === undefined && statement.rules !== '') this.counts.approvalsWithoutRules += 1;
-    else {
-      const now = Date.parse(statement.notAfter);
-      const found = verifyRequest(file, { subject: statement, rules, newRules, now });
-      if (hashOf([found.signatures, found.approvers]) !== hashOf([approval.signatures, approval.approvers]))
-        throw new Error('it names other people than those who signed');
+    if (statement.action !== (APPROVED_OPERATIONS.get(statement.operation) ?? statement.action))
+      throw new Error(`it has the quorum for "${statement.action}", which does not cover its operation`);
+    const rules = this.#rules.textOf(statement.rules);
+    if (rules === undefined && statement.rules !== '') {
+      this.#leaveUnchecked('signers', name);
+      return;
     }
+    const now = Date.parse(statement.notAfter);
+    const found = verifyRequest(file, { subject: statement, rules, newRules: newRulesOf(approval), now });
+    if (hashOf([found.signatures, found.approvers]) !== hashOf([approval.signatures, approval.approvers]))
+      throw new Error('it names other people than those who signed');
     this.counts.approvals += 1;
-    if (newRules === undefined || isRepeated || this.#enacted.length >= KEPT.rules) return;
-    this.#enacted.push(newRules);
-    this.#rules.set(hashOf(newRules), newRules);
   }
 
-  #addReview(review: Review, approval: ApprovedAction, seen: SeenAction): void {
+  /** An approval serves one call, with the signed input, before its end and under the rules that it names. */
+  #spend(approval: ApprovedAction, { envelope, body }: ParsedEvent, seen: SeenAction, name: string): void {
+    const { statement } = approval;
+    if (envelope.name !== statement.operation) throw new Error(`it was given for ${statement.operation}`);
+    for (const [member, value] of Object.entries(body?.requestParameters ?? {}))
+      if (!isDeepStrictEqual(value, statement.input[member.charAt(0).toUpperCase() + member.slice(1)]))
+        throw new Error('it was given for other input');
+    // The negation also refuses a time that cannot be parsed.
+    if (!(Date.parse(envelope.time) <= Date.parse(statement.notAfter)))
+      throw new Error(`it expired at ${statement.notAfter}`);
+
+    const key = `${envelope.account}/${statement.id}`;
+    if ((this.#spent.get(key) ?? envelope.id) !== envelope.id) throw new Error('it was used before');
+    if (this.#canKeep(this.#spent, name)) this.#spent.set(key, envelope.id);
+    if (seen.call === envelope.requestId) return;
+    if (seen.call !== undefined) throw new Error('it was used before');
+    seen.call = envelope.requestId;
+
+    if (!this.#rules.admit(statement.rules))
+      throw new Error(
+        statement.rules === ''
+          ? 'it appoints the first custodians, but the server had some'
+          : 'it names rules that were not in force',
+      );
+    if (statement.rules === '') this.#isWhole = true;
+    const newRules = newRulesOf(approval);
+    if (newRules !== undefined) this.#rules.enact(newRules);
+  }
+
+  #addReview(review: Review, approval: ApprovedAction, seen: SeenAction, name: string): void {
     if (seen.review === hashOf(review)) return;
     const { statement } = approval;
     const file = requireSigned({ statement, finding: { verdict: review.verdict, note: review.note } }, [
       review,
     ]);
-    // A finding does not name its rules. They are those of the action, or later ones.
-    const own = this.#rules.get(statement.rules);
-    const later = this.#enacted.slice(
-      this.#enacted.findIndex((rules) => hashOf(rules) === statement.rules) + 1,
-    );
     const isReviewerIn = (rules: Rules) => {
       try {
         return verifyFinding(file, approval, rules).name === review.name;
@@ -119,13 +225,36 @@ export class ApprovalCheck {
         return false;
       }
     };
-    if ([own ?? [], later].flat().some(isReviewerIn)) this.counts.reviews += 1;
-    else if (own !== undefined)
+    // A finding does not name its rules. They are those of the action, or later ones.
+    if (this.#rules.since(statement.rules).some(isReviewerIn)) this.counts.reviews += 1;
+    else if (this.#rules.wasInForce(statement.rules) && this.#rules.textOf(statement.rules) !== undefined)
       throw new Error(`${review.name} is not a reviewer, or took part in the action`);
-    else this.counts.uncheckedReviews += 1;
+    else this.#leaveUnchecked('review', name);
     seen.review = hashOf(review);
   }
+
+  #awaitOrder(order: string, name: string): void {
+    if (this.#approvedOrders.has(order) || !this.#canKeep(this.#awaitedOrders, name)) return;
+    this.#awaitedOrders.getOrInsert(order, name);
+  }
+
+  #approveOrder(order: string): void {
+    this.#approvedOrders.add(order);
+    this.#awaitedOrders.delete(order);
+  }
+
+  #canKeep({ size }: { readonly size: number }, name: string): boolean {
+    if (size >= KEPT) this.#leaveUnchecked('reuse', name);
+    return size < KEPT;
+  }
+
+  #leaveUnchecked(reason: keyof typeof UNCHECKED, name: string): void {
+    this.#unchecked.getOrInsert(reason, name);
+  }
 }
+
+const newRulesOf = ({ statement }: ApprovedAction): Rules | undefined =>
+  statement.operation === 'PutRules' ? parseRules(String(statement.input.Rules)) : undefined;
 
 /** Returns the file that the people signed. Throws unless each signature is valid for the key beside it. */
 function requireSigned(content: Omit<SignedFile, 'signatures'>, signers: readonly Signed[]): SignedFile {
@@ -149,17 +278,6 @@ function explain<T>(subject: string, check: () => T): T {
   }
 }
 
-/** Returns the lines of a summary. */
-export const approvalLines = (counts: ApprovalCheck['counts']): readonly string[] => [
-  `${counts.approvals} with valid signatures${counts.reviews > 0 ? `, and ${counts.reviews} of their reviews` : ''}`,
-  ...(counts.approvalsWithoutRules > 0
-    ? [
-        `${counts.approvalsWithoutRules} are under earlier rules, so their signers and quorum were not checked.`,
-      ]
-    : []),
-  ...(counts.uncheckedReviews > 0
-    ? [
-        `${counts.uncheckedReviews} entries of reviews were not checked, because their rules or statements are missing.`,
-      ]
-    : []),
-];
+/** Returns the line of a summary. */
+export const approvalLine = ({ approvals, reviews }: ApprovalCheck['counts']): string =>
+  `${approvals} with valid signatures${reviews > 0 ? `, and ${reviews} of their reviews` : ''}`;

@@ -42,7 +42,7 @@ export function registerVerify(audit: Command): void {
     .command('verify')
     .argument('[export]', 'a file from lockholm audit export, to check instead of a server')
     .description(
-      'check the log against its checkpoint and the one saved last time; exit with 3 if it is wrong',
+      'check the log against its checkpoint and the one saved last time; exit with 3 if it is wrong, and with 4 if a tenant’s check is incomplete',
     )
     .option('--state <file>', 'the saved checkpoint (default: a file in ~/.local/state/lockholm)')
     .option('--quiet', 'print only failures and warnings')
@@ -120,7 +120,10 @@ async function verifyLog(
   const checkpoint = openCheckpoint(String(signed.note), key);
   const tree = await TileTree.open(checkpoint, first, log.readTile);
   await tree.requireBlank();
-  const approvals = new (await import('./approvals.ts')).ApprovalCheck(checkpoint, log.rules);
+  const approvals = new (await import('./approvals.ts')).ApprovalCheck(
+    checkpoint,
+    log.rules ? [log.rules] : [],
+  );
   const progress = progressLine();
   const accepted: string[] = [];
   let isNewlyAccepted = false;
@@ -169,13 +172,13 @@ async function verifyLog(
     ErasedBodies: entries.erasedBodies,
     Lost: entries.lost,
     Later: entries.later,
-    Approvals: approvals.counts,
+    Approvals: { ...approvals.counts, unchecked: approvals.end() },
     RowsAccepted: accepted,
   };
 }
 
 async function printResult(result: Awaited<ReturnType<typeof verifyAsOperator>>): Promise<void> {
-  const { approvalLines } = await import('./approvals.ts');
+  const { approvalLine } = await import('./approvals.ts');
   const { Extends, Times, Witnesses } = result;
   const counted = (count: number, text: string) => (count > 0 ? [`${count} ${text}`] : []);
   printFacts([
@@ -183,7 +186,7 @@ async function printResult(result: Awaited<ReturnType<typeof verifyAsOperator>>)
     ['checkpoint', `${result.Size} entries, root ${result.Root}`],
     ['witnesses', ...Witnesses.map(({ Name, Cosigned }) => `${Name}, at ${Cosigned}`)],
     ['verified', `${result.Checked} entries${Times ? `, from ${Times.join(' to ')}` : ''}`],
-    ['approvals', ...approvalLines(result.Approvals)],
+    ['approvals', approvalLine(result.Approvals), ...result.Approvals.unchecked],
     ['rows accepted', ...result.RowsAccepted.map((time) => `at ${time}`)],
     [
       'not checked',

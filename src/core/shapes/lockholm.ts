@@ -306,6 +306,7 @@ export interface GetCustodianRulesResponse {
   readonly Hash?: string | undefined;
   readonly Established?: number | undefined;
   readonly Changed?: number | undefined;
+  readonly EarlierRules?: readonly string[] | undefined;
 }
 
 export interface GetLogProofRequest {
@@ -954,7 +955,7 @@ const getCheckpointResponse: StructureShape = {
 
 const getCustodianRulesResponse: StructureShape = {
   type: 'structure',
-  members: { Rules: text, Hash: text, Established: time, Changed: time },
+  members: { Rules: text, Hash: text, Established: time, Changed: time, EarlierRules: texts },
   required: [],
 };
 

@@ -9,6 +9,7 @@ import type { FrontRows, RowAuthenticator } from '../../platform/database/rows-c
 import type { EventParts } from '../../platform/service/server-event.ts';
 import type { StartContext } from '../../settings/start-context.ts';
 import { bundlesInDatabase, bundlesInFolder } from './bundle-store.ts';
+import { recordExpiry } from './digests.ts';
 import { Leaves } from './leaves.ts';
 import type { TreeParts } from './parts.ts';
 import { Tiles } from './tiles.ts';
@@ -21,7 +22,7 @@ interface TreeStart extends StartContext, Pick<TreeParts, 'engine'> {
   readonly authenticator: RowAuthenticator;
   readonly audit: Pick<Audit, 'watchEntries'>;
   readonly events: EventParts & Pick<TreeParts, 'journal'>;
-  readonly retention: { treeNeeds(): number };
+  readonly retention: { treeNeeds(): number; announce(first: number, days: number): Promise<void> };
 }
 
 /** The caller starts `lead`. Until then, checkpoints are signed only on demand. */
@@ -43,6 +44,7 @@ export async function openServerTree(front: TreeStart): Promise<ServerTree> {
     witnesses: () => live.current.witnesses,
     report: (error) => log.warn('the tree of the log needs attention', { error }),
   });
+  retention.announce = (first, days) => recordExpiry({ ...events, treeRows }, first, days);
   retention.treeNeeds = () => tree.needed;
   closing.defer(() => tree.close());
   // Any node may be the next leader, so each remembers every head.

@@ -18,7 +18,22 @@ export type AccountDigest = {
   readonly hash: string;
   /** The leaf hash of the previous digest's entry; empty for the first. */
   readonly previous: string;
+  /** The index before which none of its entries lies. Digests of earlier versions have neither this nor `journal`. */
+  readonly start?: number;
+  readonly journal?: JournalState;
 };
+
+/** The state of the server at the time when a digest was written. */
+export type JournalState = {
+  /** The index of the oldest entry that the journal had. */
+  readonly first: number;
+  /** The hash of the custodians' rules; empty if there were none. */
+  readonly rules: string;
+  readonly expiry?: Expiry;
+};
+
+/** The last removal by retention: at `time` (ISO 8601), the entries before `first` were older than `days`. */
+export type Expiry = { readonly first: number; readonly days: number; readonly time: string };
 
 type WithEnvelope = Pick<EncodedEvent, 'envelope'>;
 
@@ -55,11 +70,22 @@ export function parseDigest(entry: Pick<EncodedEvent, 'body'>): AccountDigest {
   } catch {
     throw malformed;
   }
-  const { from, to, count, hash, previous } = data;
-  if (isCount(from) && isCount(to) && isCount(count) && isHash(hash) && (previous === '' || isHash(previous)))
-    if (count <= to - from) return { from, to, count, hash, previous };
-  throw malformed;
+  const { from, to, count, hash, previous, start, journal } = data;
+  if (!(isCount(from) && isCount(to) && isCount(count) && count <= to - from)) throw malformed;
+  if (!(isHash(hash) && (previous === '' || isHash(previous)))) throw malformed;
+  if (start === undefined && journal === undefined) return { from, to, count, hash, previous };
+  if (!(isCount(start) && from <= start && count <= to - start && isJournalState(journal))) throw malformed;
+  return { from, to, count, hash, previous, start, journal };
 }
 
+function isJournalState(value: unknown): value is JournalState {
+  const { first, rules, expiry } = Object(value);
+  if (!isCount(first) || !(rules === '' || isHash(rules))) return false;
+  if (expiry === undefined) return true;
+  const { first: removed, days, time } = Object(expiry);
+  return isCount(removed) && isCount(days) && days > 0 && typeof time === 'string' && ISO_TIME.test(time);
+}
+
+const ISO_TIME = /^[\dT:.-]{23}Z$/;
 const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && Number(value) >= 0;
 const isHash = (value: unknown): value is string => typeof value === 'string' && /^[0-9a-f]{64}$/.test(value);

@@ -15,6 +15,8 @@ export interface LeaderWorkParts {
   /** Returns undefined while nothing may be removed. */
   readonly retentionDays: () => MaybePromise<number | undefined>;
   readonly needed?: () => number;
+  /** Retention removes the entries before `first` only once this has resolved. */
+  readonly announceExpiry?: (first: number, days: number) => Promise<void>;
   readonly report: (error: Error) => void;
   readonly tickMs: number;
 }
@@ -41,7 +43,7 @@ export const journalWork =
       const days = await parts.retentionDays();
       if (days === undefined) return;
       await confirm();
-      await journal.expire(days, needed);
+      await journal.expire(days, needed, async (first) => parts.announceExpiry?.(first, days));
     };
     // Numbering has a loop of its own, because rebuilding the rows can take long.
     const numbering = repeatSerially(parts, signal, journal.catchUp);

@@ -64,6 +64,8 @@ export interface AuditOptions {
   readonly retentionDays: () => MaybePromise<number | undefined>;
   /** Returns the index from which the backup or the tree still needs the entries. */
   readonly needed?: () => number;
+  /** Retention removes the entries before `first` only once this has resolved. */
+  readonly announceExpiry?: (first: number, days: number) => Promise<void>;
   readonly report: (error: Error) => void;
   /** Milliseconds between the leader's rounds; default 1,000. */
   readonly tickMs?: number;

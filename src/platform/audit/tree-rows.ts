@@ -2,6 +2,7 @@
 import type { TreeHead } from '../../core/tlog/merkle.ts';
 import { defineTable } from '../database/table.ts';
 import { TILES_FOLDER } from '../files/data-files.ts';
+import type { Expiry } from './account-digest.ts';
 import type { WitnessState } from './log-tree.ts';
 
 export interface SignedCheckpoint {
@@ -56,6 +57,7 @@ const common = {
 
 export const treeTable = defineTable<TreeRecord>({ name: 'log-tree', ...common });
 export const chainsTable = treeTable.as<DigestChains>();
+export const expiryTable = treeTable.as<Expiry>();
 export const tileTable = defineTable<{ readonly hashes: string }>({ name: 'log-tile', ...common });
 export const bundleTable = defineTable<Bundle>({
   ...common,
@@ -67,6 +69,7 @@ export const bundleTable = defineTable<Bundle>({
 });
 
 export const TREE_ROW = 'head';
+export const EXPIRY_ROW = 'expiry';
 export const tileId = (prefix: string, level: number, index: number): string =>
   `${prefix}/${level}/${String(index).padStart(12, '0')}`;
 export const bundleId = (prefix: string, number: number): string =>

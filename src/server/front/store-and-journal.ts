@@ -81,6 +81,8 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
     isPaused: async (): Promise<boolean> => true,
     backupNeeds: (): number => 0,
     treeNeeds: (): number => 0,
+    announce: (_first: number, _days: number): Promise<void> =>
+      Promise.reject(new Error('the tree is not open')),
   };
   const report = (error: Error) => log.warn('the journal needs attention', { error });
   const needed = (): number =>
@@ -90,6 +92,7 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
     store,
     report,
     needed,
+    announceExpiry: (first, days) => retention.announce(first, days),
     journal,
     leader,
     liveNodes: async (rows) => new Set([node, ...(await liveNodes(rows)).map(({ id }) => id)]),

@@ -16,15 +16,27 @@ import { noResource } from '../../platform/service/resolvers.ts';
 import { operation } from './operation.ts';
 
 const PAGE = 50;
+/** These fit in the first line of an export. */
+const EARLIER_RULES = 32;
 const reading = { on: noResource, accepts: 'all', readOnly: true, audit: [] } as const;
 
 export const getCustodianRules = operation('GetCustodianRules', {
   ...reading,
-  async run(_input, _call, _, { rows }) {
+  async run(_input, { account }, _, { rows }) {
     const record = await getRules(rows);
     if (record === undefined) return {};
     const { rules, hash, established, changed } = record;
-    return { Rules: JSON.stringify(rules), Hash: hash, Established: established, Changed: changed };
+    const EarlierRules = (await listActions(rows, account))
+      .filter(({ statement }) => statement.operation === 'PutRules')
+      .slice(-EARLIER_RULES - 1, -1)
+      .map(({ statement }) => String(statement.input.Rules));
+    return {
+      Rules: JSON.stringify(rules),
+      Hash: hash,
+      Established: established,
+      Changed: changed,
+      EarlierRules,
+    };
   },
 });
 

@@ -4,6 +4,7 @@ import { TlogError } from '../../../core/tlog/merkle.ts';
 import { parseEntry } from '../../../log/tree/verify.ts';
 import { type AccountDigest, isDigest, parseDigest } from '../../../platform/audit/account-digest.ts';
 import { type Envelope, leafHash, type ParsedEvent } from '../../../platform/audit/entry.ts';
+import { JOURNAL_GAP } from '../../../platform/audit/lockholm-event.ts';
 import type { ApprovalCheck } from '../approvals.ts';
 import type { Entry, Head } from './evidence.ts';
 import type { Saved } from './saved.ts';
@@ -22,7 +23,7 @@ export interface Tally {
   /** When the server was last restored from a backup. */
   restored?: string | undefined;
   since?: string | undefined;
-  /** The time of the call with the evidence's nonce. */
+  /** The time of the last call with a nonce, which begins a check. */
   until?: string | undefined;
 }
 
@@ -31,7 +32,8 @@ interface OpenDigest extends AccountDigest {
   readonly name: string;
   readonly leaf: Buffer;
   readonly sum: Hash;
-  readonly tally: Tally;
+  /** The number of entries that the evidence has given for it. */
+  given: number;
 }
 
 /** The operator's events that may have undone a tenant's changes, by the member of Tally that has their last time. */
@@ -42,7 +44,8 @@ const ROLLBACKS = [
 ] as const;
 
 const mismatch = (problem: string) => new TlogError('mismatch', problem);
-const newTally = (): Tally => ({ entries: 0, orders: 0, withoutBody: 0 });
+/** A check names this many gaps, the oldest ones. */
+const GAPS_MAX = 100;
 
 /** The operator's actions can concern several accounts, and summaries of throttled calls can name their keys. */
 const mayLackBody = ({ type, name, inBody }: Envelope): boolean =>
@@ -50,18 +53,26 @@ const mayLackBody = ({ type, name, inBody }: Envelope): boolean =>
   (name === 'CallsThrottled' || (!name.includes('Order') && String(inBody).includes('resources')));
 
 export class DigestChain {
-  /** Counts only entries whose digest matched. */
-  readonly tally = newTally();
+  /** This and the other results hold only once `end` has returned, and the last digest is proved to be in the tree. */
+  readonly tally: Tally = { entries: 0, orders: 0, withoutBody: 0 };
+  /** The times from which the server has recorded that calls may be missing. */
+  readonly gaps: { readonly from: string; readonly to: string }[] = [];
+  /** Whether the entries include the call with the evidence's nonce. */
+  isFresh = false;
+  /** The length of the shortest prefix of the journal whose removal would explain what the evidence lacks, or 0. */
+  missingBefore = 0;
   /** Whether the chain includes the saved digest. */
   isLinked = false;
-  /** Whether entries after the saved digest, or without one any entries, are too old to be in the evidence. */
-  hasGap = false;
+  /** Whether the evidence lacks entries after the saved digest. */
+  hasSkipped = false;
   readonly #head: Head;
   readonly #saved: Saved | undefined;
   readonly #approvals: ApprovalCheck;
+  readonly #accessKeyId: string | undefined;
   #open: OpenDigest | undefined;
 
-  constructor(head: Head, saved: Saved | undefined, approvals: ApprovalCheck) {
+  constructor(head: Head, saved: Saved | undefined, approvals: ApprovalCheck, accessKeyId?: string) {
+    this.#accessKeyId = accessKeyId;
     this.#head = head;
     this.#saved = saved;
     this.#approvals = approvals;
@@ -74,17 +85,20 @@ export class DigestChain {
     const leaf = leafHash(bytes.envelope);
     if (isDigest(bytes)) {
       const sum = createHash('sha256');
-      return this.#begin({ ...parseDigest(bytes), index: entry.Index, name, leaf, sum, tally: newTally() });
+      return this.#begin({ ...parseDigest(bytes), index: entry.Index, name, leaf, sum, given: 0 });
     }
     if (this.#open === undefined) throw mismatch(`no digest covers ${name}: a digest was withheld`);
+    if (event.envelope.type === 'LockholmEvent' && event.envelope.name === 'CreateAccount')
+      this.#approvals.beginAccount();
     this.#approvals.add(event, name);
     this.#open.sum.update(leaf);
-    this.#count(this.#open.tally, event);
+    this.#open.given += 1;
+    this.#count(event);
     return event;
   }
 
   /** Returns the last digest, whose inclusion in the tree proves the whole chain. */
-  end(): Pick<OpenDigest, 'index' | 'leaf' | 'to'> {
+  end(): Pick<OpenDigest, 'index' | 'leaf' | 'to' | 'journal'> {
     if (this.#open === undefined) throw mismatch('the server gave no digest of your entries');
     this.#close(this.#open);
     return this.#open;
@@ -101,42 +115,67 @@ export class DigestChain {
     return { event, name };
   }
 
-  #count(tally: Tally, { envelope: { name, type, time }, body }: ParsedEvent): void {
+  #count({ envelope: { name, type, time }, body }: ParsedEvent): void {
+    const { tally } = this;
     tally.entries += 1;
     tally.since ??= time;
     if (body === undefined) tally.withoutBody += 1;
-    if (type === 'LockholmEvent' && name.includes('Order')) tally.orders += 1;
-    for (const [key, event] of ROLLBACKS) if (type === 'LockholmEvent' && name === event) tally[key] = time;
-    if (name === 'GetCheckpoint' && body?.requestParameters?.nonce === this.#head.Nonce) tally.until = time;
+    const nonce = name === 'GetCheckpoint' ? body?.requestParameters?.nonce : undefined;
+    if (nonce !== undefined) tally.until = time;
+    if (nonce === this.#head.Nonce && this.#isOwnCall(body)) this.isFresh = true;
+    if (type !== 'LockholmEvent') return;
+    if (name.includes('Order')) tally.orders += 1;
+    for (const [key, event] of ROLLBACKS) if (name === event) tally[key] = time;
+    if (name !== JOURNAL_GAP || this.gaps.length >= GAPS_MAX) return;
+    const { from = 'an unknown time', to = time } = body?.additionalEventData ?? {};
+    this.gaps.push({ from: String(from), to: String(to) });
+  }
+
+  /** A proxy could repeat the nonce with its own key, and answer with its own log. With `--dev`, calls may name no key. */
+  #isOwnCall(body: ParsedEvent['body']): boolean {
+    const caller = body?.userIdentity?.accessKeyId;
+    return caller === undefined || caller === (this.#accessKeyId ?? caller);
   }
 
   #begin(digest: OpenDigest): undefined {
     const before = this.#open;
+    const begin = beginOf(this.#head);
     const isChained = before
       ? digest.previous === before.leaf.toString('hex') && digest.from === before.to
-      : digest.from < this.#head.First || (digest.from === this.#head.First && digest.previous === '');
+      : digest.from < begin || (digest.from === begin && digest.previous === '');
     if (!isChained) throw mismatch(`the digest before ${digest.name} was withheld or replaced`);
     if (before) this.#close(before);
-    else if (digest.previous !== '' && this.#saved === undefined) this.hasGap = true;
-    if (digest.previous === this.#saved?.digest.leaf) this.isLinked = true;
+    else {
+      this.missingBefore = digest.from;
+      this.hasSkipped = digest.previous !== '' && digest.from > (this.#saved?.digest.to ?? Infinity);
+      this.#link(digest.previous);
+    }
+    if (digest.journal) this.#approvals.addDigest(digest.journal.rules);
     this.#open = digest;
   }
 
-  #close({ name, from, count, hash: expected, sum, tally, leaf }: OpenDigest): void {
-    if (tally.entries === count && sum.digest('hex') === expected) {
-      for (const key of ['entries', 'orders', 'withoutBody'] as const) this.tally[key] += tally[key];
-      for (const [key] of ROLLBACKS) if (tally[key]) this.tally[key] = tally[key];
-      this.tally.since ??= tally.since;
-      this.tally.until ??= tally.until;
-    } else if (from < this.#head.First && tally.entries === 0 && count > 0) {
-      this.hasGap ||= this.isLinked || this.#saved === undefined;
-    } else {
+  #close({ name, from, start = from, count, hash: expected, sum, given, leaf }: OpenDigest): void {
+    // Retention removes a prefix, so a digest can lack its entries only if all digests before it do.
+    if (given === 0 && count > 0 && this.tally.entries === 0 && start < beginOf(this.#head)) {
+      this.missingBefore = start + 1;
+      this.hasSkipped ||= this.isLinked;
+      this.#approvals.skip();
+    } else if (given !== count || sum.digest('hex') !== expected) {
       const problem =
-        tally.entries === count
+        given === count
           ? 'an entry was changed or replaced'
-          : `it covers ${count} entries, but the server gave ${tally.entries}`;
+          : `it covers ${count} entries, but the server gave ${given}`;
       throw mismatch(`your entries do not match the digest in ${name}: ${problem}`);
     }
-    if (leaf.toString('hex') === this.#saved?.digest.leaf) this.isLinked = true;
+    this.#link(leaf.toString('hex'));
+  }
+
+  #link(leaf: string): void {
+    if (leaf !== this.#saved?.digest.leaf) return;
+    this.isLinked = true;
+    if (this.#saved.replay) this.#approvals.resume(this.#saved.replay);
   }
 }
+
+/** Returns the index at which the evidence says that it begins. */
+export const beginOf = ({ First, From = 0 }: Head): number => Math.max(First, From);

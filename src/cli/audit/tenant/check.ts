@@ -3,30 +3,36 @@ import { isObject } from '../../../core/json.ts';
 import { type Checkpoint, openCheckpoint } from '../../../core/tlog/checkpoint.ts';
 import { TlogError, verifyConsistency, verifyInclusion } from '../../../core/tlog/merkle.ts';
 import { parseVerifierKey, type VerifierKey } from '../../../core/tlog/note.ts';
+import type { Expiry, JournalState } from '../../../platform/audit/account-digest.ts';
 import type { ParsedEvent } from '../../../platform/audit/entry.ts';
 import { Failure } from '../../failure.ts';
 import { ApprovalCheck } from '../approvals.ts';
 import { checkWitnesses } from '../saved-checkpoint.ts';
 import type { Trust } from '../trust.ts';
-import { DigestChain, type Tally } from './chain.ts';
+import { beginOf, DigestChain, type Tally } from './chain.ts';
 import { type Evidence, type Head, parseRecord, schemas } from './evidence.ts';
 import type { Saved } from './saved.ts';
 
 export interface Expected extends Trust {
   readonly saved: Saved | undefined;
+  /** The access key that made the calls, if the evidence comes from a server. */
+  readonly accessKeyId?: string | undefined;
   /** Whether to continue after a restore, or after entries expired unchecked. */
   readonly acceptsLoss: boolean;
   /** Receives each event before its digest is checked. `size` is the checkpoint's. */
   readonly onEvent?: (event: ParsedEvent, index: number, size: number) => Promise<void> | undefined;
 }
 
+/** The result of a check that found nothing wrong. */
 export interface Verified extends Readonly<Tally>, Readonly<ApprovalCheck['counts']> {
   readonly origin: string;
   readonly size: number;
   /** The size of the saved checkpoint, if the log extends it. */
   readonly extended: number | undefined;
-  /** Whether the account has older entries that no check covered. */
-  readonly hasGap: boolean;
+  /** Sentences that say what could not be checked. If there are any, the outcome is "incomplete". */
+  readonly incomplete: readonly string[];
+  /** Why the evidence lacks the account's older entries, if it does and has a good reason. */
+  readonly earlier: 'checked' | Expiry | undefined;
   readonly acceptedLoss: string | undefined;
   /** The server's own statement, which no proof covers. */
   readonly hasRefusedRows: boolean;
@@ -47,23 +53,34 @@ export async function checkLog(evidence: Evidence, expected: Expected): Promise<
   // A missing cosignature has harmless causes too, so it must not hide what the saved checkpoint proves.
   checkWitnesses(checkpoint.note, expected.witnesses);
 
-  const approvals = new ApprovalCheck(checkpoint, head.Rules);
-  const chain = new DigestChain(head, saved, approvals);
+  const approvals = new ApprovalCheck(checkpoint, [head.Rules ?? [], head.EarlierRules ?? []].flat());
+  const chain = new DigestChain(head, saved, approvals, expected.accessKeyId);
   const proof = await readEntries(records, chain, checkpoint.size, expected);
-  const { leaf, index, to } = chain.end();
+  const { leaf, index, to, journal } = chain.end();
   verifyInclusion(leaf, index, checkpoint, proof);
-  if (chain.tally.until === undefined)
+  if (!chain.isFresh)
     throw mismatch(
       'the digests end before this check began: the checkpoint is stale, or a digest was withheld',
     );
+  const earlier = explainBeginning(head, chain, journal);
   loss ??= acceptLoss(saved && findExpiry(head, chain, saved), expected);
+  const incomplete = [
+    ...(earlier === 'unexplained' ? [unexplained(chain.tally)] : []),
+    ...chain.gaps.map(
+      ({ from, to }) => `The server has recorded a gap: calls from ${from} to ${to} may be missing.`,
+    ),
+    // With a saved state, a new log has already failed a check and been accepted.
+    ...(expected.saved || expected.acceptsLoss ? [] : describeNewLogs(chain.tally)),
+    ...approvals.end(journal?.rules),
+  ];
   return {
     ...chain.tally,
     origin: checkpoint.origin,
     size: checkpoint.size,
     extended,
     ...approvals.counts,
-    hasGap: chain.hasGap,
+    incomplete,
+    earlier: earlier === 'unexplained' ? undefined : earlier,
     acceptedLoss: loss,
     hasRefusedRows: head.HasRefusedRows === true,
     saved: {
@@ -72,6 +89,7 @@ export async function checkLog(evidence: Evidence, expected: Expected): Promise<
       key: key.text,
       note: head.Note,
       digest: { leaf: leaf.toString('hex'), to },
+      replay: approvals.save(),
     },
   };
 }
@@ -119,15 +137,45 @@ function findRestore(head: Head, checkpoint: Checkpoint, saved: Saved, key: Veri
   }
 }
 
+/**
+ * Returns why the evidence lacks older entries, if it does. The head is not signed, so it can never explain that. Only
+ * the last digest can, or the saved check. Throws TlogError if the last digest shows that the server has those entries.
+ */
+function explainBeginning(
+  { First, From }: Head,
+  { missingBefore, isLinked, hasSkipped }: DigestChain,
+  journal: JournalState | undefined,
+): Verified['earlier'] | 'unexplained' {
+  // Earlier versions raised `First` for `--new`, and their digests say nothing about the journal.
+  const leftOut = From ?? First;
+  if (journal !== undefined && From !== undefined && First > journal.first)
+    throw mismatch(
+      `the server says that the entries before ${First} have expired, but its log says that it has all from ${journal.first} on`,
+    );
+  if (missingBefore === 0) return undefined;
+  if (isLinked && !hasSkipped && missingBefore <= leftOut) return 'checked';
+  return journal?.expiry && missingBefore <= journal.expiry.first ? journal.expiry : 'unexplained';
+}
+
+const unexplained = ({ since }: Tally): string =>
+  `Entries before ${since} are missing. The log records no retention that removed them, and no saved check covers them.`;
+
+const describeNewLogs = ({ restored, logAccepted }: Tally): readonly string[] => [
+  ...(restored
+    ? [`The server was restored from a backup at ${restored}. Entries that it lacked are lost.`]
+    : []),
+  ...(logAccepted ? [`The operator began a new log at ${logAccepted}. Entries may have been removed.`] : []),
+];
+
 /** Describes the entries that expired since the last check, if there are any. */
 function findExpiry(
-  { First }: Head,
-  { isLinked, hasGap }: DigestChain,
+  head: Head,
+  { isLinked, hasSkipped }: DigestChain,
   { digest }: Saved,
 ): string | undefined {
-  if (isLinked && !hasGap) return undefined;
-  if (First <= digest.to) throw mismatch('the digests do not continue those of the last check');
-  return `the server says that the entries before ${First} have expired, but the last check ended at ${digest.to}`;
+  if (!isLinked && !hasSkipped) throw mismatch('the digests do not continue those of the last check');
+  if (!hasSkipped) return undefined;
+  return `the entries before ${beginOf(head)} have expired or were left out, but the last check ended at ${digest.to}`;
 }
 
 function acceptLoss(loss: string | undefined, { acceptsLoss }: Expected): string | undefined {

@@ -22,15 +22,16 @@ const pageSchema = Type.Object({ Entries: Type.Array(schemas.entry), Next: Type.
 export async function* fetchEvidence(client: Client, saved: Saved | undefined, onlyNew = false): Evidence {
   const { head, size } = await fetchHead(client, saved, onlyNew);
   yield head;
-  const entries = list(client, head.First, size, false);
+  const begin = Math.max(head.First, head.From ?? 0);
+  const entries = list(client, begin, size, false);
   let next = await entries.next();
   let Index: number | undefined;
-  for await (const digest of list(client, await findChain(client, head, size), size, true)) {
+  for await (const digest of list(client, await findChain(client, head, begin, size), size, true)) {
     yield digest;
     Index = digest.Index;
     const { from, to, count } = digestIn(digest);
     // Once some entries of a digest have expired, nothing proves the others.
-    const isWhole = from >= head.First || (await countEntries(client, head.First, to)) >= count;
+    const isWhole = from >= begin || (await countEntries(client, begin, to)) >= count;
     for (; !next.done && next.value.Index < to; next = await entries.next()) if (isWhole) yield next.value;
   }
   yield { Inclusion: (await call(client, 'GetLogProof', { Size: size, Index })).Inclusion };
@@ -39,36 +40,40 @@ export async function* fetchEvidence(client: Client, saved: Saved | undefined, o
 async function fetchHead(client: Client, saved: Saved | undefined, onlyNew: boolean) {
   // The evidence must include the event of this call, which no earlier checkpoint or digest can.
   const Nonce = randomUUID();
-  await call(client, 'GetCheckpoint', { Nonce });
-  const { Rules } = await call(client, 'GetCustodianRules', {});
-  const { Account, Note, LogKey, First, Earlier, HasRefusedRows } = await call(client, 'GetCheckpoint', {
+  // The digest of that event is written after this answer, so it records at least as much expiry.
+  const { First } = await call(client, 'GetCheckpoint', { Nonce });
+  const { Rules, EarlierRules } = await call(client, 'GetCustodianRules', {});
+  const { Account, Note, LogKey, Earlier, HasRefusedRows } = await call(client, 'GetCheckpoint', {
     Fresh: true,
   });
-  const given = { Format: EVIDENCE_FORMAT, Account, Nonce, Note, LogKey, First, Earlier, Consistency: [] };
+  const given = { Format: EVIDENCE_FORMAT, Account, Nonce, Note, LogKey, First, From: 0, Earlier };
   const head = parseRecord(
     schemas.head,
-    { ...given, ...(Rules && { Rules }), ...(HasRefusedRows && { HasRefusedRows }) },
+    {
+      ...given,
+      Consistency: [],
+      ...(Rules && { Rules }),
+      ...(EarlierRules && { EarlierRules }),
+      ...(HasRefusedRows && { HasRefusedRows }),
+    },
     'the server’s checkpoint',
   );
   const { origin, size } = parseCheckpoint(parseNote(Note).text);
   const old = saved && parseCheckpoint(parseNote(saved.note).text);
   if (saved === undefined || old === undefined || old.size > size) return { head, size };
   const { Consistency } = await call(client, 'GetLogProof', { Size: size, OldSize: old.size });
-  const from = onlyNew && old.origin === origin ? saved.digest.to : 0;
-  return { head: { ...head, First: Math.max(First, from), OldSize: old.size, Consistency }, size };
+  const From = onlyNew && old.origin === origin ? saved.digest.to : 0;
+  const proved = { ...head, From, OldSize: old.size, Consistency };
+  return { head: parseRecord(schemas.head, proved, 'the server’s proof'), size };
 }
 
 const digestIn = ({ Body = '' }: Entry) => parseDigest({ body: Buffer.from(Body, 'base64') });
 
 /** Returns where the newest chain of digests begins. `audit new-log` begins one that covers the old entries again. */
-async function findChain(
-  client: Client,
-  { First, Earlier }: Pick<Head, 'First' | 'Earlier'>,
-  size: number,
-): Promise<number> {
-  let start = First;
+async function findChain(client: Client, { Earlier }: Head, begin: number, size: number): Promise<number> {
+  let start = begin;
   if (Earlier.length === 0) return start;
-  for await (const digest of list(client, First, size, true))
+  for await (const digest of list(client, begin, size, true))
     if (digestIn(digest).previous === '') start = digest.Index;
   return start;
 }

@@ -6,12 +6,23 @@ import type { ApiClient } from '../../api-client.ts';
 import { Failure } from '../../failure.ts';
 import { readState, statePath } from '../../user-state.ts';
 
+const replaySchema = Type.Object({
+  inForce: Type.Optional(Type.String()),
+  enacted: Type.Array(Type.String()),
+  isWhole: Type.Boolean(),
+  spent: Type.Record(Type.String(), Type.String()),
+  orders: Type.Array(Type.String()),
+});
+/** The state of the replay of approvals, from which `--new` continues. */
+export type SavedReplay = Static<typeof replaySchema>;
+
 const schema = Type.Object({
   v: Type.Literal(1),
   account: Type.String(),
   key: Type.String(),
   note: Type.String(),
   digest: Type.Object({ leaf: Type.String(), to: Type.Integer() }),
+  replay: Type.Optional(replaySchema),
 });
 export type Saved = Static<typeof schema>;
 

@@ -1,7 +1,7 @@
 /** `lockholm audit verify` for a tenant, over the wire or on an export. */
 import { once } from 'node:events';
 import { resolve } from 'node:path';
-import { printableJson } from '../../../core/printable.ts';
+import { printable, printableJson } from '../../../core/printable.ts';
 import { recordOf } from '../../../platform/audit/cloudtrail.ts';
 import { ApiClient } from '../../api-client.ts';
 import type { ProfileOptions } from '../../api-profile.ts';
@@ -9,7 +9,7 @@ import { Failure } from '../../failure.ts';
 import { print, printFacts, printJson, printNotice } from '../../output.ts';
 import { percent, progressLine } from '../../progress.ts';
 import { writeState } from '../../user-state.ts';
-import { approvalLines } from '../approvals.ts';
+import { approvalLine } from '../approvals.ts';
 import { EXIT_LOG_WRONG } from '../saved-checkpoint.ts';
 import { failCheck, parseTrust, type TrustOptions, UNPINNED } from '../trust.ts';
 import { checkLog, type Expected, type Verified } from './check.ts';
@@ -26,24 +26,29 @@ export interface TenantVerifyOptions extends ProfileOptions, TrustOptions {
   readonly json?: boolean;
 }
 
+/** The check found nothing wrong, but could not cover everything. */
+const EXIT_LOG_INCOMPLETE = 4;
+
 const LIMITS = [
   'Not covered: refused and failed calls, orders whose notice is delayed, and what the server never logged or digested.',
   'A log that was put back is detected only by a witness or a saved checkpoint. Objects and their locks are not covered.',
 ];
 
 const WHAT_NOW = 'See "If the check fails" in docs/use/verify.md';
+const IF_INCOMPLETE = 'See "If the check is incomplete" in docs/use/verify.md';
 const ROWS_REFUSED =
-  'Your log is complete, but the server refuses rows of your account: they were put back or removed from outside.';
+  'Your log is right, but the server refuses rows of your account: they were put back or removed from outside.';
 const OLDER_EXPORT = 'If the export is older than the last check, verify it without --state';
 
-/** Verifies the server of the profile, or the export in `file`. The state is saved only if the log is right. */
+/** Verifies the server of the profile, or the export in `file`. The state is saved unless the check fails. */
 export async function verifyAsTenant(file: string | undefined, options: TenantVerifyOptions): Promise<void> {
   const trust = parseTrust(options);
-  const { path, saved, evidence } = await openSource(file, options);
+  const { path, saved, evidence, accessKeyId } = await openSource(file, options);
   const line = progressLine();
   const expected: Expected = {
     ...trust,
     saved,
+    accessKeyId,
     acceptsLoss: options.acceptLoss === true,
     async onEvent(event, index, size) {
       if (!options.events) return line.show(`Verifying: ${percent(index, size)}`);
@@ -56,10 +61,19 @@ export async function verifyAsTenant(file: string | undefined, options: TenantVe
     .catch((error: unknown) => failCheck(error, advice));
   if (path !== undefined) await writeState(path, verified.saved);
   warn(verified);
-  if (verified.hasRefusedRows) throw new Failure(`${ROWS_REFUSED}\n${WHAT_NOW}.`, EXIT_LOG_WRONG);
-  if (options.quiet || options.events) return;
-  if (options.json) return printJson({ ...verified, witnesses: trust.witnesses.map(({ name }) => name) });
-  show(verified, expected, path);
+  const { incomplete, hasRefusedRows } = verified;
+  const unchecked = ['The check is incomplete.', ...incomplete.map(printable)].join('\n');
+  if (hasRefusedRows) {
+    // The state has moved on, so the next check with --new would not repeat this.
+    if (incomplete.length > 0) printNotice(unchecked);
+    throw new Failure(`${ROWS_REFUSED}\n${WHAT_NOW}.`, EXIT_LOG_WRONG);
+  }
+  if (!options.quiet && !options.events) {
+    const outcome = incomplete.length > 0 ? 'incomplete' : 'verified';
+    if (options.json) printJson({ outcome, ...verified, witnesses: trust.witnesses.map(({ name }) => name) });
+    else show(verified, expected, path);
+  }
+  if (incomplete.length > 0) throw new Failure(`${unchecked}\n${IF_INCOMPLETE}.`, EXIT_LOG_INCOMPLETE);
 }
 
 async function openSource(file: string | undefined, options: TenantVerifyOptions) {
@@ -69,12 +83,18 @@ async function openSource(file: string | undefined, options: TenantVerifyOptions
       path,
       saved: path === undefined ? undefined : await readSaved(path),
       evidence: readEvidence(file),
+      accessKeyId: undefined,
     };
   }
   const client = await ApiClient.open(options);
   const path = savedPath(options.state, client);
   const saved = await readSaved(path);
-  return { path, saved, evidence: fetchEvidence(client, saved, options.new) };
+  return {
+    path,
+    saved,
+    evidence: fetchEvidence(client, saved, options.new),
+    accessKeyId: client.accessKeyId,
+  };
 }
 
 function warn({ rowsAccepted, logAccepted }: Verified): void {
@@ -90,9 +110,24 @@ function warn({ rowsAccepted, logAccepted }: Verified): void {
     );
 }
 
+function headline({ saved, since, until, incomplete, restored, logAccepted }: Verified): string {
+  const [log, times] = [`The log of account ${saved.account}`, `from ${since} up to ${until}`];
+  if (incomplete.length > 0)
+    return `${log} shows nothing wrong ${times}, but not all of it could be checked.`;
+  return `${log} is complete ${times}${restored || logAccepted ? ', except for what was lost when a new log began' : ''}.`;
+}
+
+function describeEarlier({ earlier }: Verified): readonly string[] {
+  if (earlier === undefined) return [];
+  if (earlier === 'checked') return ['Older entries were left to the earlier checks.'];
+  return [
+    `Older entries were removed under a logged retention of ${earlier.days} days, last at ${earlier.time}.`,
+  ];
+}
+
 function show(found: Verified, { key, saved, witnesses }: Expected, path: string | undefined): void {
   const unless0 = (count: number, text: string) => (count === 0 ? [] : [`${count} ${text}`]);
-  print(`The log of account ${found.saved.account} is complete from ${found.since} up to ${found.until}.`);
+  print(headline(found));
   printFacts([
     [
       'Entries',
@@ -101,7 +136,7 @@ function show(found: Verified, { key, saved, witnesses }: Expected, path: string
         found.withoutBody,
         'were checked without their details, which may name other accounts’ resources.',
       ),
-      ...(found.hasGap ? ['Older entries have expired or were left out, and were not checked.'] : []),
+      ...describeEarlier(found),
     ],
     [
       'Restored',
@@ -109,7 +144,7 @@ function show(found: Verified, { key, saved, witnesses }: Expected, path: string
         ? [`from a backup, last at ${found.restored}. Entries that it lacked are lost.`]
         : []),
     ],
-    ['Approvals', ...approvalLines(found)],
+    ['Approvals', approvalLine(found)],
     [
       'Checkpoint',
       `${found.origin}, ${found.size} entries`,

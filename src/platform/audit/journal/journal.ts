@@ -198,11 +198,15 @@ export class BlockJournal implements ServerJournal {
   }
 
   /** Drops expired segments before `needed`. The time is capped at a day after the last entry. */
-  async expire(retentionDays: number, needed: number): Promise<void> {
+  async expire(
+    retentionDays: number,
+    needed: number,
+    announce?: (first: number) => Promise<void>,
+  ): Promise<void> {
     const { parts, reader } = this.#open;
     await this.catchUp();
     const before = Math.min(this.#options.clock.now(), this.lastTime + DAY_MS) - retentionDays * DAY_MS;
-    await expireSegments(parts, reader, before, Math.min(needed, this.#keepFrom));
+    await expireSegments(parts, reader, before, Math.min(needed, this.#keepFrom), announce);
     await this.catchUp();
   }
 

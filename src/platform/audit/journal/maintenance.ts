@@ -13,8 +13,15 @@ const TRIES = 10;
 /**
  * Drops the segments that ended before the time `before` and the index `needed`. The head moves first, so that a missing
  * segment is never mistaken for one that was removed on purpose. What cannot be done now is left for the next call.
+ * Before anything is dropped, `announce` gets the index of the first entry that stays.
  */
-export async function expireSegments(parts: LogParts, reader: LogReader, before: number, needed: number) {
+export async function expireSegments(
+  parts: LogParts,
+  reader: LogReader,
+  before: number,
+  needed: number,
+  announce?: (first: number) => Promise<void>,
+) {
   let stored = await readHead(parts);
   let { first } = stored.head;
   const segments = await reader.segments();
@@ -26,6 +33,7 @@ export async function expireSegments(parts: LogParts, reader: LogReader, before:
     if ((await reader.headerAt(segment - 1).catch(() => reader.headerAt(segment))).time >= before) break;
     first = segment;
   }
+  if (stored.head.first < first) await announce?.(first);
   for (let tries = 0; tries < TRIES && stored.head.first < first; tries += 1)
     stored = (await extendLog(parts, stored, { now: 0, changes: { first } })) ?? (await readHead(parts));
   for (const [i, segment] of segments.entries())

@@ -1,0 +1,46 @@
+/** The entries of a log that need an approval once the server has custodians: docs/formats/approvals.md, "Replay". */
+import type { ParsedEvent } from '../../platform/audit/entry.ts';
+import type { CoveredAction } from '../../platform/service/custodians/rules.ts';
+import { OPERATOR_ACCOUNT } from '../../platform/service/operator/operation.ts';
+
+/** Each operation has the entry of the rules that applies. One that the server drops MUST stay, because logs keep it. */
+export const APPROVED_OPERATIONS: ReadonlyMap<string, CoveredAction> = new Map([
+  ['AcceptRows', 'restore'],
+  ['AcknowledgeClock', 'clock'],
+  ['AddSealSlot', 'seal'],
+  ['AnnounceRootRecipient', 'credentials'],
+  ['ApproveSettings', 'settings'],
+  ['BeginNewLog', 'restore'],
+  ['CreateAccessKey', 'credentials'],
+  ['CreateAccount', 'accounts'],
+  ['DelayOrderNotice', 'disclose'],
+  ['DeleteBackup', 'erase-backups'],
+  ['ProduceOrder', 'disclose'],
+  ['PromoteServer', 'restore'],
+  ['PruneBackup', 'erase-backups'],
+  ['PutRules', 'rules'],
+  ['RemoveSealSlot', 'seal'],
+  ['ResetKeyPolicy', 'policy-reset'],
+  ['ResumeAccount', 'restore'],
+  ['RotateSeal', 'seal'],
+  ['UpdateAccessKey', 'credentials'],
+]);
+
+/** These operations do not run without custodians either. */
+export const ALWAYS_APPROVED = ['PutRules', 'ProduceOrder', 'DelayOrderNotice'];
+
+/** These entries exist only for an order whose `ProduceOrder` was approved. */
+export const ORDER_EFFECTS = ['OrderNotice', 'OrderKeyUsed', 'OrderItemDisclosed', 'OrderProduced'];
+
+/** Returns whether a call of one of the operations needed no approval because of its input. */
+export function isExempt({ envelope, body }: ParsedEvent): boolean {
+  const input = body?.requestParameters;
+  if (envelope.name === 'UpdateAccessKey') return input?.status !== 'Active';
+  if (envelope.name === 'ResumeAccount') return input?.dryRun === true;
+  // A repeated promotion only completes the first, and no account gets a copy of it.
+  return (
+    envelope.name === 'PromoteServer' &&
+    envelope.account === OPERATOR_ACCOUNT &&
+    envelope.shared === undefined
+  );
+}

@@ -1,0 +1,80 @@
+/**
+ * Follows which rules were in force along a log. Rules are named by their hash, and the empty hash means that the server
+ * had no custodians.
+ *
+ * Signers name the rules under which they sign, so a stranger could name rules that consist of that stranger. Rules
+ * therefore count only if the log put them in force. The replay may begin in the middle of a server's life: the account
+ * is younger, or its first entries have expired. The first action then shows the rules, and each later one must agree
+ * with it or with a `PutRules` since. At the end, they must be the rules that the last digest states.
+ */
+import { hash } from 'node:crypto';
+import { canonicalJson } from '../../core/canonical-json.ts';
+import { messageOf } from '../../core/errors.ts';
+import { TlogError } from '../../core/tlog/merkle.ts';
+import { parseRules } from '../../operator/custodians/rules-file.ts';
+import type { Rules } from '../../platform/service/custodians/rules.ts';
+
+export const hashOf = (value: object): string => hash('sha256', canonicalJson(value));
+/** This limit bounds the memory that a hostile log can take. */
+const TEXTS_MAX = 1000;
+
+export class RulesHistory {
+  /** It is undefined until an entry shows it. */
+  inForce: string | undefined;
+  /** The rules that have been in force, oldest first. */
+  readonly enacted = new Set<string>();
+  /** The rules that digests stated while no entry had shown any. */
+  readonly #stated = new Set<string>();
+  readonly #texts = new Map<string, Rules>();
+
+  /** `texts` are rules in JSON. They are found by their hash, so their source need not be trusted. Throws TlogError. */
+  constructor(texts: readonly string[]) {
+    try {
+      for (const text of texts) this.#keep(parseRules(text));
+    } catch (error) {
+      throw new TlogError('malformed', `the custodians’ rules are malformed: ${messageOf(error)}`);
+    }
+  }
+
+  textOf(name: string): Rules | undefined {
+    return this.#texts.get(name);
+  }
+
+  wasInForce(name: string): boolean {
+    return this.enacted.has(name) || this.#stated.has(name);
+  }
+
+  /** Returns the known rules that were in force from the named ones on, or all if those are earlier. */
+  since(name: string): readonly Rules[] {
+    const all = [...this.#stated.difference(this.enacted), ...this.enacted];
+    return all.slice(Math.max(0, all.indexOf(name))).flatMap((each) => this.#texts.get(each) ?? []);
+  }
+
+  /** Returns whether an action can have run under the named rules, which are then known to be in force. */
+  admit(name: string): boolean {
+    // Custodians cannot be removed, whatever entries are missing.
+    if (name === '' && this.enacted.size > (this.enacted.has('') ? 1 : 0)) return false;
+    this.inForce ??= name;
+    this.enacted.add(this.inForce);
+    return this.inForce === name;
+  }
+
+  enact(rules: Rules): void {
+    this.inForce = this.#keep(rules);
+    // Rules can return, and are then the newest again.
+    this.enacted.delete(this.inForce);
+    this.enacted.add(this.inForce);
+  }
+
+  /** Notes the rules of a digest. They are those of the time when it was written, which is after its entries. */
+  noteStated(name: string): void {
+    if (this.inForce === undefined && this.#stated.size < TEXTS_MAX) this.#stated.add(name);
+  }
+
+  #keep(rules: Rules): string {
+    if (this.#texts.size >= TEXTS_MAX) throw new Error('the rules have changed too often');
+    const name = hashOf(rules);
+    this.#texts.set(name, rules);
+    return name;
+  }
+}
