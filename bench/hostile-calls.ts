@@ -28,7 +28,7 @@ export async function senderOf(
   };
 }
 
-async function setUp(target: Target, ...messages: readonly Message[]): Promise<void> {
+export async function setUp(target: Target, ...messages: readonly Message[]): Promise<void> {
   for (const message of messages) {
     const answer = await (await senderOf(target, message))();
     if (!answer.startsWith('2')) throw new Error(`${message.path} answered ${answer.slice(0, 300)}`);
@@ -60,7 +60,11 @@ async function encryptUnless(target: Target, condition: object, EncryptionContex
 }
 const contextOf = (pairs: number) => Object.fromEntries(times(pairs, (i) => [i, 'v']));
 
-const form = (service: 'iam' | 'sts', action: string, ...parameters: readonly string[]): Message => ({
+export const form = (
+  service: 'iam' | 'sts' | 'ec2',
+  action: string,
+  ...parameters: readonly string[]
+): Message => ({
   service,
   method: 'POST',
   path: '/',

@@ -4,6 +4,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { availableParallelism, cpus, release, type as systemType } from 'node:os';
 import { type Comparison, checkOut, compareGroup, renderComparison } from './against.ts';
 import { custody } from './groups/custody.ts';
+import { flood } from './groups/flood.ts';
 import type { Group } from './groups/group.ts';
 import { hostile } from './groups/hostile.ts';
 import { hsm } from './groups/hsm.ts';
@@ -40,6 +41,7 @@ const groups: readonly Group[] = [
   custody,
   log,
   hostile,
+  flood,
 ];
 const choices: Choices = Object.fromEntries(groups.map(({ name, contenders }) => [name, contenders]));
 

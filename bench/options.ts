@@ -82,7 +82,9 @@ Compares Lockholm with its alternatives, which take turns on this machine. The g
   log        in the benchmark's own process: a tenant's first page among 1,000,000 entries of others, and indexing one
              event; the aims are 200 ms, and 3 % of the time of an Encrypt
   hostile    how long a health check waits while the server handles a request that was made to be expensive; the aim
-             is 100 ms at most for signed requests, and 20 ms for unsigned ones
+             is 100 ms at most for signed requests, and 20 ms for unsigned ones and custody questions
+  flood      one account's Encrypt while another sends those requests on 256 connections; the aims are no errors, and a
+             p99 of at most 50 ms or 5 times that of the idle server
 
   --seconds N        measured seconds of each turn, after half a second of warm-up (default 3, at most 60)
   --rounds N         turns of each contender; medians are shown (default 3, at most 20)

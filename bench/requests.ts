@@ -16,7 +16,7 @@ export interface Target {
 }
 
 export interface Message {
-  readonly service: 'kms' | 's3' | 'iam' | 'sts' | 'cloudhsm' | 'kms-xks-proxy';
+  readonly service: 'kms' | 's3' | 'iam' | 'sts' | 'ec2' | 'lockholm' | 'cloudhsm' | 'kms-xks-proxy';
   readonly method: string;
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;

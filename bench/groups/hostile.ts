@@ -2,14 +2,18 @@
  * Measures how long one hostile request holds the server's event loop. Health checks run back to back during each
  * request, and the slowest of them counts as that request's latency.
  */
+
+import type { MaybePromise } from '../../src/core/maybe-promise.ts';
 import { credentialsIn, lockholm } from '../contenders/lockholm.ts';
+import { peakMib } from '../cpu.ts';
 import { type HostileCall, hostileCalls, senderOf } from '../hostile-calls.ts';
+import { hostileReads } from '../hostile-reads.ts';
 import { kmsMessage, type Target } from '../requests.ts';
 import { median } from '../results.ts';
 import type { Group, Subject } from './group.ts';
 
 const harmless: HostileCall = { name: 'harmless', answer: /^200/, prepare: () => kmsMessage('ListKeys', {}) };
-const names = hostileCalls.map(({ name }) => name);
+const names = [...hostileCalls, ...hostileReads].map(({ name }) => name);
 
 /** Returns the milliseconds of the slowest health check before `request` settled. */
 async function longestWait({ port }: Target, request: Promise<unknown>): Promise<number> {
@@ -25,15 +29,16 @@ async function longestWait({ port }: Target, request: Promise<unknown>): Promise
   return longest;
 }
 
-async function subjectOf(
-  target: Target,
-  { name, answer, isUnsigned, prepare }: HostileCall,
-): Promise<Subject> {
-  const message = await prepare(target);
+/** `sender` is called for each turn, because signatures expire. */
+function subjectOf(
+  { target, pid }: { readonly target: Target; readonly pid: number },
+  { name, answer }: Pick<HostileCall, 'name' | 'answer'>,
+  sender: () => MaybePromise<() => Promise<string>>,
+): Subject {
   return {
     name,
     async turn(duration) {
-      const send = await senderOf(target, message, isUnsigned);
+      const send = await sender();
       const waits: number[] = [];
       const wrong: string[] = [];
       const began = performance.now();
@@ -55,6 +60,7 @@ async function subjectOf(
         maxMs: waits.at(-1) ?? 0,
         requestsPerSecond: waits.length / seconds,
         requestsPerCpuSecond: undefined,
+        peakBytes: peakMib(pid) * 2 ** 20,
       };
     },
   };
@@ -67,11 +73,17 @@ export const hostile: Group = {
   ours: names,
   operations: ['HealthCheck'],
   async prepare(bench) {
-    const { port, folder } = await bench.start(lockholm);
+    const { port, pid, folder } = await bench.start(lockholm);
     const target = { port, credentials: credentialsIn(folder) };
     const subjects: Subject[] = [];
-    for (const each of [harmless, ...hostileCalls.filter(({ name }) => bench.wants(name))])
-      subjects.push(await subjectOf(target, each));
+    for (const each of [harmless, ...hostileCalls.filter(({ name }) => bench.wants(name))]) {
+      const message = await each.prepare(target);
+      subjects.push(subjectOf({ target, pid }, each, () => senderOf(target, message, each.isUnsigned)));
+    }
+    for (const each of hostileReads.filter(({ name }) => bench.wants(name))) {
+      const read = await each.prepare(target, folder);
+      subjects.push(subjectOf({ target, pid }, each, () => read));
+    }
     return [{ operation: 'HealthCheck', connections: 1, subjects }];
   },
 };

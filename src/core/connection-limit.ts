@@ -12,6 +12,8 @@ export interface ConnectionLimits {
   readonly perSource: number;
   /** How many of `perSource` may be unauthenticated. Default: all. */
   readonly unauthenticatedPerSource?: number;
+  /** How many of `total` one party can protect from eviction. Default: all. */
+  readonly perParty?: number;
 }
 
 interface Closable {
@@ -32,6 +34,9 @@ export class ConnectionLimit<Connection extends Closable> {
   /** Oldest first. */
   readonly #unauthenticated = new Set<Connection>();
   readonly #sources = new Map<string, Source<Connection>>();
+  /** The party that first authenticated each connection, and the number of connections of each party. */
+  readonly #partyOf = new Map<Connection, string>();
+  readonly #counts = new Map<string, number>();
 
   constructor(limits: ConnectionLimits) {
     this.#limits = limits;
@@ -66,9 +71,18 @@ export class ConnectionLimit<Connection extends Closable> {
     return true;
   }
 
-  /** Marks a connection as authenticated, which protects it from eviction. */
-  authenticate(connection: Connection): void {
-    if (!this.#unauthenticated.delete(connection)) return;
+  /** Marks a connection as authenticated, which protects it from eviction, unless its party has too many of those. */
+  authenticate(connection: Connection, party = ''): void {
+    if (!this.#unauthenticated.has(connection)) return;
+    const count = this.#counts.get(party) ?? 0;
+    if (count >= (this.#limits.perParty ?? this.#limits.total)) return;
+    this.#counts.set(party, count + 1);
+    this.#partyOf.set(connection, party);
+    this.#forgetUnauthenticated(connection);
+  }
+
+  #forgetUnauthenticated(connection: Connection): void {
+    this.#unauthenticated.delete(connection);
     const source = this.#open.get(connection);
     if (source !== undefined) this.#sources.get(source)?.unauthenticated.delete(connection);
   }
@@ -79,7 +93,10 @@ export class ConnectionLimit<Connection extends Closable> {
 
   /** Stops counting a connection. It is safe to call more than once. */
   remove(connection: Connection): void {
-    this.authenticate(connection);
+    this.#forgetUnauthenticated(connection);
+    const party = this.#partyOf.get(connection);
+    if (party !== undefined) this.#counts.set(party, (this.#counts.get(party) ?? 1) - 1);
+    this.#partyOf.delete(connection);
     const name = this.#open.get(connection);
     const source = name === undefined ? undefined : this.#sources.get(name);
     if (!this.#open.delete(connection) || name === undefined || source === undefined) return;

@@ -1,52 +1,98 @@
-/**
- * Runs slow tasks with limited concurrency. Parties are served round-robin, so that a party with a long backlog cannot
- * starve the others.
- */
-export class FairQueue {
-  readonly #concurrency: number;
-  /** Waiting work, keyed by party. The first party has the next turn. */
-  readonly #waiting = new Map<string, (() => void)[]>();
-  #running = 0;
+/** Parties take turns wherever they wait for something that they share: docs/decisions/taking-turns.md. */
+import type { MaybePromise } from './maybe-promise.ts';
 
-  constructor(concurrency: number) {
-    this.#concurrency = concurrency;
+/** Holds the waiting items of each party in order of arrival, and serves the parties in turn. */
+export class RoundRobin<Item, Party = string> {
+  /** The first party has the next turn. No list is empty. */
+  readonly #waiting = new Map<Party, Item[]>();
+  #size = 0;
+
+  get size(): number {
+    return this.#size;
+  }
+
+  sizeOf(party: Party): number {
+    return this.#waiting.get(party)?.length ?? 0;
+  }
+
+  add(party: Party, item: Item): void {
+    const items = this.#waiting.get(party);
+    if (items === undefined) this.#waiting.set(party, [item]);
+    else items.push(item);
+    this.#size += 1;
+  }
+
+  /** Removes the oldest item of the first party that is ready, and moves only that party to the back. */
+  take(isReady: (party: Party, item: Item) => boolean = () => true): Item | undefined {
+    for (const [party, items] of this.#waiting) {
+      if (!isReady(party, items[0] as Item)) continue;
+      this.#waiting.delete(party);
+      if (items.length > 1) this.#waiting.set(party, items);
+      this.#size -= 1;
+      return items.shift();
+    }
+    return undefined;
+  }
+}
+
+export interface PartyLimits {
+  /** The slots that one party may hold. Set it if a party can make its tasks last. Default: all. */
+  readonly slots?: number;
+  /** A party with this many running or waiting tasks gets the error of `refusal` for the next one. */
+  readonly open?: { readonly max: number; refusal(): Error };
+}
+
+/** Runs tasks in a limited number of slots. A free slot goes to the next party, however long the backlog of another. */
+export class FairQueue {
+  readonly #perParty: PartyLimits;
+  readonly #waiting = new RoundRobin<() => void>();
+  readonly #running = new Map<string, number>();
+  #free: number;
+
+  constructor(slots: number, perParty: PartyLimits = {}) {
+    this.#free = slots;
+    this.#perParty = perParty;
   }
 
   /** The number of tasks that have not begun. */
   get waiting(): number {
-    return this.#waiting.values().reduce((sum, { length }) => sum + length, 0);
+    return this.#waiting.size;
   }
 
   /** Runs `work` when it is the party's turn, and settles with its result. */
   async run<T>(party: string, work: () => Promise<T>): Promise<T> {
-    if (this.#running < this.#concurrency) this.#running += 1;
-    else await this.#turn(party);
+    const entering = this.enter(party);
+    const leave = entering instanceof Promise ? await entering : entering;
     try {
       return await work();
     } finally {
-      this.#next();
+      leave();
     }
   }
 
-  #turn(party: string): Promise<void> {
-    return new Promise((begin) => {
-      const waiting = this.#waiting.get(party);
-      if (waiting === undefined) this.#waiting.set(party, [begin]);
-      else waiting.push(begin);
-    });
+  /** Takes a slot when it is the party's turn. The caller MUST call the result once, to free the slot. */
+  enter(party: string): MaybePromise<() => void> {
+    const { open } = this.#perParty;
+    if (open && this.#runningOf(party) + this.#waiting.sizeOf(party) >= open.max) throw open.refusal();
+    if (this.#free > 0 && this.#isReady(party)) return this.#occupy(party);
+    return new Promise((resolve) => this.#waiting.add(party, () => resolve(this.#occupy(party))));
   }
 
-  /** Passes the free slot to the next party, which then moves to the back of the queue. */
-  #next(): void {
-    const [first] = this.#waiting;
-    if (first === undefined) {
-      this.#running -= 1;
-      return;
-    }
-    const [party, waiting] = first;
-    const begin = waiting.shift();
-    this.#waiting.delete(party);
-    if (waiting.length > 0) this.#waiting.set(party, waiting);
-    begin?.();
+  #runningOf(party: string): number {
+    return this.#running.get(party) ?? 0;
+  }
+
+  readonly #isReady = (party: string): boolean =>
+    this.#runningOf(party) < (this.#perParty.slots ?? Number.POSITIVE_INFINITY);
+
+  #occupy(party: string): () => void {
+    this.#free -= 1;
+    this.#running.set(party, this.#runningOf(party) + 1);
+    return () => {
+      this.#free += 1;
+      this.#running.set(party, this.#runningOf(party) - 1);
+      if (this.#runningOf(party) === 0) this.#running.delete(party);
+      this.#waiting.take(this.#isReady)?.();
+    };
   }
 }

@@ -21,15 +21,51 @@ export function parsePageToken(listing: string, token: string): readonly unknown
 export const isPageKey = (key: unknown): key is string =>
   typeof key === 'string' && key.isWellFormed() && !key.includes('\0');
 
+/** A page ends with the item that reaches this size, so that encoding it takes little time and memory. */
+export const PAGE_BYTES = 1024 * 1024;
+/** The bytes of a member's name and punctuation, and the further bytes of a character that has to be escaped. */
+const MEMBER_BYTES = 24;
+const ESCAPE_BYTES = 5;
+const UNESCAPED = /[ !#-%(-;=?-[\]-~]+/g;
+
+/** Estimates the bytes of a value in an answer, in any protocol. */
+export function encodedSize(value: unknown): number {
+  if (typeof value === 'string')
+    return MEMBER_BYTES + value.length + ESCAPE_BYTES * value.replaceAll(UNESCAPED, '').length;
+  if (value instanceof Uint8Array) return MEMBER_BYTES + 2 * value.length;
+  if (typeof value !== 'object' || value === null) return value === undefined ? 0 : MEMBER_BYTES;
+  return Object.values(value).reduce((sum: number, member) => sum + encodedSize(member), MEMBER_BYTES);
+}
+
+/** Collects the items of a page, which ends by count or by bytes. It takes the first item whatever its size. */
+export class PageItems<T> {
+  readonly items: T[] = [];
+  readonly #limit: number;
+  #bytes = 0;
+
+  constructor(limit: number) {
+    this.#limit = limit;
+  }
+
+  /** Returns false if the page is full, so that the item belongs to the next one. */
+  add(item: T): boolean {
+    if (this.items.length >= this.#limit || this.#bytes >= PAGE_BYTES) return false;
+    this.items.push(item);
+    this.#bytes += encodedSize(item);
+    return true;
+  }
+}
+
 /**
- * Returns the first `limit` items and, if more follow, the token of the next page. `remaining` begins after the previous
- * page. It MUST have more than `limit` items unless the listing ends there.
+ * Returns a page of at most `limit` items and, if more follow, the token of the next page. `remaining` begins after the
+ * previous page. It MUST have more than `limit` items unless the listing ends there.
  */
 export function takePage<T>(
   remaining: readonly T[],
   limit: number,
-  tokenAfter: (last: T) => string,
+  tokenAfter: (last: T, count: number) => string,
 ): { readonly items: readonly T[]; readonly next: string | undefined } {
-  const last = remaining.length > limit ? remaining[limit - 1] : undefined;
-  return { items: remaining.slice(0, limit), next: last === undefined ? undefined : tokenAfter(last) };
+  const page = new PageItems<T>(limit);
+  const last = remaining.every((item) => page.add(item)) ? undefined : page.items.at(-1);
+  return { items: page.items, next: last === undefined ? undefined : tokenAfter(last, page.items.length) };
 }

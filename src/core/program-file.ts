@@ -17,6 +17,7 @@ export const programs = [
   'server/front',
   'seal/supervisor/device-main',
   'services/s3/content/body-worker',
+  'custody/thread/worker',
   'backup/repository/main',
   'platform/database/sqlite/worker',
   'platform/database/sqlite/erase-worker',

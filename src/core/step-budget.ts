@@ -2,8 +2,8 @@
  * Bounds work that is the product of two lists that tenants control (docs/decisions/step-budgets.md). A step costs
  * about as much as comparing one character. Steps are counted instead of time, so a busy machine refuses nothing more.
  */
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { ServiceError } from './errors.ts';
+import { yieldIfDue, yieldNow } from './time-slice.ts';
 
 /** The steps that a call may take without yielding to the event loop. */
 const STEPS_PER_TURN = { signed: 4_000_000, unsigned: 1_000_000 } as const;
@@ -44,9 +44,9 @@ export class StepBudget {
    */
   async nextItem(): Promise<void> {
     this.spend(ITEM_STEPS);
-    if (this.#inTurn < this.#perTurn / 4) return;
+    if (this.#inTurn < this.#perTurn / 4) return yieldIfDue();
     if (this.#inEarlierTurns > STEPS_PER_CALL) this.spend(this.#perTurn);
-    await nextTurn();
+    await yieldNow();
     this.#inEarlierTurns += this.#inTurn;
     this.#inTurn = 0;
   }

@@ -1,15 +1,110 @@
-import { setImmediate as nextTurn } from 'node:timers/promises';
+/**
+ * Shares the event loop among parties (docs/decisions/taking-turns.md).
+ *
+ * Awaiting a cached row does not yield. So without this, 256 calls of 30 ms each that arrive together would all run in
+ * one turn of the loop, and another account's call would wait eight seconds, at each of its own turns.
+ *
+ * Work asks before each step whether it may continue. Normally it may, and does not even get a promise. Once the present
+ * turn has lasted too long, it waits in the lane of its party, and so does all later work of that lane. From then on,
+ * each turn of the loop has one slice, in which the lanes resume one step each in turn. A step that was long makes its
+ * lane rest as long again, if other parties are making calls. A call needs several turns, and these fit into the rest.
+ *
+ * Each party has one lane for calls that begin and one for long work, so that its report does not delay its Encrypt.
+ */
+import { RoundRobin } from './fair-queue.ts';
+import { currentParty, SERVER } from './party.ts';
 
 const SLICE_MS = 5;
+/** Calls begin unqueued until a turn has lasted this long, because cheap ones are fastest in large batches. */
+const BATCH_MS = 20;
+const LONG_STEP_MS = 2;
+/** Lanes rest only if two different parties have worked within this time. */
+const SHARED_MS = 1000;
 
-/** Shares the event loop during long work that must not be refused. Awaiting a cached row does not yield. */
-export class TimeSlice {
-  #began = performance.now();
+const waiting = new RoundRobin<{ readonly lane: string; readonly resume: () => void }>();
+const resting = new Set<string>();
+/** The present turn of the event loop, or the slice in it. */
+const turn = { number: -1, began: 0, isSlice: false };
+const recent = { party: SERVER, changed: Number.NEGATIVE_INFINITY };
+let isScheduled = false;
 
-  /** Yields to the event loop if a slice has passed since this last did. */
-  async yieldIfDue(): Promise<void> {
-    if (performance.now() - this.#began < SLICE_MS) return;
-    await nextTurn();
-    this.#began = performance.now();
+/** Await this between the steps of long work that must not be refused. */
+export const yieldIfDue = (): Promise<void> | undefined => waitIfDue('work', SLICE_MS);
+
+/** Await this, unless it returns undefined, before a step of a call that its sender can make expensive. */
+export const yieldIfBusy = (): Promise<void> | undefined => waitIfDue('calls', BATCH_MS);
+
+/** Continues long work in a later turn of the event loop. */
+export function yieldNow(): Promise<void> {
+  if (turn.isSlice) turn.began = Number.NEGATIVE_INFINITY;
+  return wait(`work of ${currentParty()}`);
+}
+
+function waitIfDue(kind: 'work' | 'calls', limitMs: number): Promise<void> | undefined {
+  const [party, now] = [currentParty(), performance.now()];
+  if (party !== recent.party && party !== SERVER) {
+    if (recent.party !== SERVER) recent.changed = now;
+    recent.party = party;
   }
+  if (turn.isSlice) return now - turn.began < SLICE_MS ? undefined : wait(`${kind} of ${party}`);
+  enterTurn(now);
+  if (now - turn.began < limitMs && waiting.size === 0 && resting.size === 0) return undefined;
+  const lane = `${kind} of ${party}`;
+  return now - turn.began < limitMs && waiting.sizeOf(lane) === 0 && !resting.has(lane)
+    ? undefined
+    : wait(lane);
+}
+
+function enterTurn(now: number): void {
+  const { loopCount } = performance.nodeTiming.uvMetricsInfo;
+  if (loopCount === turn.number) return;
+  turn.number = loopCount;
+  turn.began = now;
+}
+
+function wait(lane: string): Promise<void> {
+  return new Promise((resume) => {
+    waiting.add(lane, { lane, resume });
+    if (!resting.has(lane)) scheduleSlice();
+  });
+}
+
+function scheduleSlice(): void {
+  if (isScheduled) return;
+  isScheduled = true;
+  setImmediate(() => {
+    isScheduled = false;
+    turn.isSlice = true;
+    turn.began = performance.now();
+    resumeNext(turn.began);
+  });
+}
+
+/** Resumes one step, and the next one when all of its promise callbacks have run. */
+function resumeNext(began: number): void {
+  const isOver = began - turn.began >= SLICE_MS;
+  const next = isOver ? undefined : waiting.take((lane) => !resting.has(lane));
+  if (next === undefined) {
+    // Work that did not wait is not held up for what the slice took.
+    turn.isSlice = false;
+    turn.number = -1;
+    if (isOver && waiting.size > 0) scheduleSlice();
+    return;
+  }
+  next.resume();
+  const afterStep = (): void => {
+    const now = performance.now();
+    if (now - began >= LONG_STEP_MS && began - recent.changed < SHARED_MS) rest(next.lane, now - began);
+    resumeNext(now);
+  };
+  // A tick that a microtask requests runs once no microtask is left.
+  queueMicrotask(() => process.nextTick(afterStep));
+}
+
+function rest(lane: string, ms: number): void {
+  resting.add(lane);
+  setTimeout(() => {
+    resting.delete(lane);
+    if (waiting.size > 0) scheduleSlice();
+  }, ms);
 }

@@ -2,6 +2,7 @@
  * Runs the requests of applications in short slices, so that key stores are served between them. While a key store is
  * busy, applications get a fifth of the main thread. Sessions take turns.
  */
+import { RoundRobin } from '../core/fair-queue.ts';
 import { HsmError } from './protocol/errors.ts';
 
 const SLICE_MS = 1;
@@ -17,8 +18,7 @@ const OVERHEAD = 256;
 const MAX_LIST = 1024;
 
 export class Scheduler {
-  /** In the order of their next turns. */
-  readonly #queues = new Map<object, (() => void)[]>();
+  readonly #jobs = new RoundRobin<() => void, object>();
   #queuedBytes = 0;
   #isScheduled = false;
   #keyStoreCalls = 0;
@@ -57,14 +57,12 @@ export class Scheduler {
   }
 
   #enqueue(session: object, job: () => void): void {
-    const queue = this.#queues.get(session) ?? [];
-    queue.push(job);
-    this.#queues.set(session, queue);
+    this.#jobs.add(session, job);
     this.#schedule();
   }
 
   #schedule(): void {
-    if (this.#isScheduled || this.#queues.size === 0) return;
+    if (this.#isScheduled || this.#jobs.size === 0) return;
     this.#isScheduled = true;
     const delay = this.#notBefore - performance.now();
     if (delay < TIMER_MS) setImmediate(() => this.#runSlice());
@@ -74,12 +72,8 @@ export class Scheduler {
   #runSlice(): void {
     const start = performance.now();
     const isShared = this.isKeyStoreBusy;
-    for (const [session, queue] of this.#queues) {
-      queue.shift()?.();
-      this.#queues.delete(session);
-      if (queue.length > 0) this.#queues.set(session, queue);
-      if (performance.now() - start >= SLICE_MS) break;
-    }
+    do this.#jobs.take()?.();
+    while (this.#jobs.size > 0 && performance.now() - start < SLICE_MS);
     if (isShared) this.#notBefore = Math.max(this.#notBefore, start) + (performance.now() - start) / SHARE;
     this.#isScheduled = false;
     this.#schedule();

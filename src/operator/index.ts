@@ -60,7 +60,7 @@ const operatorOperations = ({
   putRules(custodians),
   approveSettings(custodians),
   ...custodyOperations(custody.api),
-  listAccess(custody.reporter),
+  listAccess(custody.whoCan),
 ];
 
 declare module '../platform/service/operator/api.ts' {

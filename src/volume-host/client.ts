@@ -2,6 +2,8 @@
 
 import type { Socket } from 'node:net';
 import { messageOf } from '../core/errors.ts';
+import { FairQueue } from '../core/fair-queue.ts';
+import { currentParty } from '../core/party.ts';
 import { Link } from '../wire/link.ts';
 import type { VolumeErrorCode } from './errors.ts';
 import { VolumeError, volumeErrors } from './errors.ts';
@@ -27,6 +29,15 @@ const DEADLINE_MS = 120_000;
 const PING_MS = 5_000;
 const PING_DEADLINE_MS = 30_000;
 
+/** Parties take turns at the requests for blocks, which cost the host's time. Other requests never wait behind them. */
+const BLOCK_REQUESTS: ReadonlySet<VolumeMessageName> = new Set([
+  'listBlocks',
+  'listChanges',
+  'readBlock',
+  'writeBlock',
+]);
+const BLOCK_REQUESTS_AT_ONCE = 64;
+
 /** Connects on the first call, which starts a local host, and reconnects after a loss. */
 export class VolumeClient {
   /** Why the host is not connected, for the operator; undefined if that is not known. */
@@ -35,6 +46,7 @@ export class VolumeClient {
   readonly #remote: RemoteVolumes | undefined;
   readonly #listeners: (() => void)[] = [];
   readonly #waiting = new Set<() => void>();
+  readonly #blockRequests = new FairQueue(BLOCK_REQUESTS_AT_ONCE, { slots: BLOCK_REQUESTS_AT_ONCE / 2 });
   #link: VolumeLink | undefined;
   #isWanted = false;
   #isClosed = false;
@@ -89,7 +101,8 @@ export class VolumeClient {
 
   /** Waits some seconds for a connection. Rejects with VolumeError; after `unavailable` it is safe to repeat. */
   async call<N extends VolumeMessageName>(name: N, request: VolumeRequest<N>): Promise<VolumeReply<N>> {
-    return (this.#link ?? (await this.#connected())).call(name, request);
+    const link = this.#link ?? (await this.#connected());
+    return this.#inTurn(name, () => link.call(name, request));
   }
 
   /**
@@ -102,7 +115,11 @@ export class VolumeClient {
     request: VolumeRequest<N>,
   ): Promise<VolumeReply<N> | undefined> {
     const link = this.#link ?? (await this.#connected());
-    return (await isDue()) ? link.call(name, request) : undefined;
+    return this.#inTurn(name, async () => ((await isDue()) ? link.call(name, request) : undefined));
+  }
+
+  #inTurn<T>(name: VolumeMessageName, send: () => Promise<T>): Promise<T> {
+    return BLOCK_REQUESTS.has(name) ? this.#blockRequests.run(currentParty(), send) : send();
   }
 
   close(): void {

@@ -1,6 +1,6 @@
 /** Carries out the messages about images. messages.ts has their contracts. */
 import { hash } from 'node:crypto';
-import { TimeSlice } from '../core/time-slice.ts';
+import { yieldIfDue } from '../core/time-slice.ts';
 import type { Handlers } from '../wire/link.ts';
 import { VolumeError } from './errors.ts';
 import { BLOCK_SIZE } from './layout.ts';
@@ -93,9 +93,8 @@ async function listChanges(
 ): Promise<VolumeReply<'listChanges'>> {
   if (first.pool.id !== second.pool.id) throw new VolumeError('refused', 'the images are not related');
   const [ofFirst, ofSecond] = [first.map.entries(from), second.map.entries(from)];
-  const slice = new TimeSlice();
   const blocks = [];
-  for (let [a, b] = [ofFirst.next().value, ofSecond.next().value]; a ?? b; await slice.yieldIfDue()) {
+  for (let [a, b] = [ofFirst.next().value, ofSecond.next().value]; a ?? b; await yieldIfDue()) {
     const index = Math.min(a?.index ?? Infinity, b?.index ?? Infinity);
     const [inFirst, inSecond] = [a?.index === index, b?.index === index];
     if (inFirst !== inSecond || a?.version !== b?.version) {
@@ -129,13 +128,12 @@ async function copyBlocks(source: Image, target: Image, request: VolumeRequest<'
   if (source.header.encrypted && !target.header.encrypted)
     throw new VolumeError('refused', 'a copy of an encrypted image must be encrypted');
   const { blocks, next } = listBlocks(source, request.from, BLOCKS_PER_COPY);
-  const slice = new TimeSlice();
   for (const { index } of blocks) {
     // A repeated request must not undo what was written to the target since the first one.
     if (target.map.get(index) !== undefined) continue;
     const { data } = await readBlock(source, index, decrypting);
     if (target.map.get(index) === undefined) writeBlock(target, index, data, encrypting);
-    await slice.yieldIfDue();
+    await yieldIfDue();
   }
   await target.pool.commit();
   return { next };

@@ -83,6 +83,7 @@ export class Notes {
         await this.gate;
         return { Text: 'done' };
       }),
+      this.#operation('Fill', output, true, ({ Name }) => ({ Text: 'x'.repeat(Number(Name)) })),
       this.#operation('Break', output, true, ({ Name }) => {
         if (Name === 'engine') throw new EngineError('unavailable', 'no engine');
         if (Name === 'store') throw new StoreError('full', 'no space');

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { asParty } from '../../src/core/party.ts';
 import { type HeldRows, RowQueues } from '../../src/platform/api/row-queues.ts';
 import { seeded } from '../support/random.ts';
 
@@ -24,6 +25,24 @@ describe('rows are held by one call at a time', () => {
     }
     await Promise.all(taken);
     assert.deepEqual(order, ['0 false', '1 true', '2 true']);
+  });
+
+  test('parties take turns at a row, and each has a limit of its own', async () => {
+    const queues = new RowQueues(3);
+    const order: string[] = [];
+    const call = (party: string) =>
+      asParty(party, async () => {
+        const held: HeldRows = new Set();
+        await queues.take(held, change('a'));
+        order.push(party);
+        queues.release(held);
+      });
+    const outcomes = await Promise.allSettled([...'aaaaab'].map(call));
+    assert.equal(
+      outcomes.findIndex(({ status }) => status === 'rejected'),
+      4,
+    );
+    assert.equal(order.join(''), 'aabaa');
   });
 
   test('rows that are free, or already held by the same call, are acquired immediately', async () => {

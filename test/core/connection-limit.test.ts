@@ -41,6 +41,22 @@ describe('the connection limit', () => {
     assert.deepEqual(closed(open(limit, 1)), [false]);
   });
 
+  test('one party cannot protect all connections', () => {
+    const limit = new ConnectionLimit<Connection>({
+      total: 3,
+      unauthenticated: 3,
+      perSource: 3,
+      perParty: 2,
+    });
+    const many = open(limit, 3);
+    for (const each of many) limit.authenticate(each, 'a');
+    const [next] = open(limit, 1) as [Connection];
+    assert.deepEqual(closed([...many, next]), [false, false, true, false]);
+    limit.remove(many[0] as Connection);
+    limit.authenticate(next, 'a');
+    assert.ok(limit.isAuthenticated(next));
+  });
+
   test('a source at its limit displaces its own connections only', () => {
     const limit = new ConnectionLimit<Connection>({ total: 10, unauthenticated: 10, perSource: 2 });
     const other = open(limit, 1, 'a');

@@ -4,7 +4,6 @@ import { test } from 'node:test';
 import { nearest } from '../../src/core/did-you-mean.ts';
 import type { AccountId } from '../../src/core/ids.ts';
 import { declarationsFor } from '../../src/custody/tenant/declarations.ts';
-import { Pacer } from '../../src/custody/tenant/pacer.ts';
 import { rowsOfAccount } from '../../src/custody/tenant/rows.ts';
 import type { Rows } from '../../src/platform/database/rows-contract.ts';
 import { jobTable } from '../../src/platform/jobs/job-record.ts';
@@ -17,15 +16,7 @@ test('an account with two open questions is throttled, and others are answered',
   const slow = Promise.withResolvers<void>();
   questions.connect(async (account) => {
     if (account === busy) await slow.promise;
-    return {
-      ReportCustody: async () => ({ Report: account }),
-      AskCustody: () => assert.fail(),
-      CompareEncryption: () => assert.fail(),
-      DescribeCustody: () => assert.fail(),
-      ExplainCustody: () => assert.fail(),
-      ListCustodyFindings: () => assert.fail(),
-      ListKeyDependents: () => assert.fail(),
-    };
+    return { Report: account } as never;
   });
   const ask = (account: AccountId) => questions.answer(account, 'ReportCustody', {});
   const outcomes = Promise.allSettled([ask(busy), ask(busy), ask(busy)]);
@@ -38,20 +29,8 @@ test('an account with two open questions is throttled, and others are answered',
   assert.deepEqual(await ask(busy), { Report: busy });
 });
 
-test('other work runs between the steps of concurrent reports', async () => {
-  const { wait } = new Pacer();
-  let turns = 0;
-  let next = setImmediate(function count() {
-    turns += 1;
-    next = setImmediate(count);
-  });
-  const seen = await Promise.all(Array.from({ length: 20 }, () => wait().then(() => turns)));
-  clearImmediate(next);
-  assert.equal(new Set(seen).size, 20);
-});
-
 test('a tenant’s view refuses a table whose owners are not defined', async () => {
-  const view = rowsOfAccount({} as Rows, busy, async () => undefined);
+  const view = rowsOfAccount({} as Rows, busy);
   await assert.rejects(view.get(jobTable, 'any'), /owners of the rows of table job/);
 });
 

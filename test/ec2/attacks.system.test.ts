@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { test } from 'node:test';
+import { SaxesParser } from 'saxes';
 import { openUnverifiedRows } from '../../src/platform/database/sqlite/inspect.ts';
 import { storePath } from '../../src/platform/files/data-files.ts';
 import { listDisks } from '../../src/services/ec2/index.ts';
@@ -340,4 +341,33 @@ test('one account cannot take all connections of the volume host, even with conc
     Array(8).fill('AttachmentLimitExceeded'),
   );
   await allowed('AttachVolume', attachment(await site.newVolume()));
+});
+
+test('a listing of large items ends its pages by bytes, and without MaxResults arrives whole', async () => {
+  const Tags = Array.from({ length: 50 }, (_, i) => ({
+    Key: `large${i}`.padEnd(127, '"'),
+    Value: '"'.repeat(256),
+  }));
+  const input = { ...ZONE, Size: 1, TagSpecifications: [{ ResourceType: 'volume', Tags }] };
+  const ids = await Array.fromAsync({ length: 35 }, async () =>
+    element(await ec2('CreateVolume', input), 'volumeId'),
+  );
+  const listed = async (request: object) => {
+    const text = await ec2('DescribeVolumes', request);
+    // It throws unless the text is one well-formed document.
+    new SaxesParser().write(text).close();
+    return [
+      Array.from(text.matchAll(/<volumeId>([^<]+)/g), ([, id]) => id),
+      element(text, 'nextToken'),
+    ] as const;
+  };
+  const Filters = [{ Name: 'tag-key', Values: ['large*'] }];
+  const [first, NextToken] = await listed({ Filters, MaxResults: 1000 });
+  assert.ok(first.length <= 10, `${first.length} volumes`);
+  assert.deepEqual(await listed({ Filters, NextToken }), [ids.toSorted().slice(first.length), '']);
+  assert.deepEqual(await listed({ VolumeIds: ids }), [ids, '']);
+  assert.equal(
+    await outcome('DescribeVolumes', { VolumeIds: [...ids, 'vol-00000000'] }),
+    'InvalidVolume.NotFound',
+  );
 });

@@ -128,7 +128,10 @@ test('node:child_process, node:sqlite and node:worker_threads are imported where
       ],
     ],
     ['node:sqlite', ['platform/database/sqlite/']],
-    ['node:worker_threads', ['platform/database/sqlite/', 'platform/audit/', 'services/s3/content/body-']],
+    [
+      'node:worker_threads',
+      ['platform/database/sqlite/', 'platform/audit/', 'services/s3/content/body-', 'custody/thread/'],
+    ],
   ]);
   const problems = [...homes].flatMap(([module, folders]) =>
     sourceFiles()

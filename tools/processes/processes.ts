@@ -38,6 +38,7 @@ export const processes: readonly Process[] = [
       'platform/database/sqlite/worker.ts',
       'platform/database/sqlite/erase-worker.ts',
       'services/s3/content/body-worker.ts',
+      'custody/thread/worker.ts',
     ],
     secrets:
       'Everything in requests and responses: plaintext, data keys, SSE-C keys, new access keys and session secrets. The keys of objects, buckets and ' +

@@ -1,6 +1,6 @@
 /** Finds the few users and roles that could pass a gate, so that a report need not try each with each key. */
 import { BudgetExceeded, StepBudget } from '../../core/step-budget.ts';
-import type { TimeSlice } from '../../core/time-slice.ts';
+import { yieldIfDue } from '../../core/time-slice.ts';
 import { isFederatedName } from '../../platform/auth/caller-sets.ts';
 import { literalBeginning } from '../../platform/auth/policy/bounds.ts';
 import type { CompiledPolicy } from '../../platform/auth/policy/compile.ts';
@@ -19,13 +19,11 @@ export class NodeIndex {
   readonly #others: readonly PrincipalNode[];
   readonly #byName = new Map<string, PrincipalNode[]>();
   readonly #byAction = new Map<string, Promise<Beginnings>>();
-  readonly #slice: TimeSlice;
 
   /** The policies of the nodes MUST be loaded. */
-  constructor(nodes: readonly PrincipalNode[], slice: TimeSlice) {
+  constructor(nodes: readonly PrincipalNode[]) {
     this.#entities = nodes.filter(({ kind }) => kind === 'entity');
     this.#others = nodes.filter(({ kind }) => kind !== 'entity');
-    this.#slice = slice;
     for (const node of this.#entities) {
       const { names, source } = node.callers.principal;
       for (const name of [...names, ...source]) this.#byName.getOrInsert(name, []).push(node);
@@ -63,7 +61,7 @@ export class NodeIndex {
   async #index(action: string): Promise<Beginnings> {
     const nodes = new Map<string, PrincipalNode[]>();
     for (const node of this.#entities) {
-      await this.#slice.yieldIfDue();
+      await yieldIfDue();
       for (const literal of allowedBeginnings(node.own?.identity ?? [], action))
         nodes.getOrInsert(literal, []).push(node);
     }

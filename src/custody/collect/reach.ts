@@ -4,7 +4,7 @@
  */
 
 import { type AccountId, parseAccountId, rootArn } from '../../core/ids.ts';
-import { TimeSlice } from '../../core/time-slice.ts';
+import { yieldIfDue } from '../../core/time-slice.ts';
 import { federatedHolder, ISSUED } from '../../platform/audit/views/deliveries.ts';
 import { accessKeyTable } from '../../platform/auth/access-keys.ts';
 import { listAccounts } from '../../platform/auth/accounts.ts';
@@ -78,7 +78,6 @@ export class Reach {
   readonly #snapshot: Snapshot;
   readonly #cuts: Cuts;
   readonly #steps: Steps;
-  readonly #slice = new TimeSlice();
   /** The nodes that need no other to act: anybody, issuers and accounts. */
   readonly #origins: PrincipalNode[] = [];
   readonly #accounts = new Map<string | undefined, PrincipalNode>();
@@ -178,7 +177,7 @@ export class Reach {
     for (const gate of gates) {
       this.#addMentioned(gate);
       for (const origin of this.#origins) {
-        await this.#slice.yieldIfDue();
+        await yieldIfDue();
         const { paths, index } = await this.#closures.getOrInsertComputed(origin, () =>
           this.#closure(origin),
         );
@@ -204,7 +203,7 @@ export class Reach {
         const known = found.get(node.name);
         const isAssumed = to !== undefined && budget.isSpent(node);
         if (!mayImprove(rest, known) || (isAssumed && known)) continue;
-        await this.#slice.yieldIfDue();
+        await yieldIfDue();
         budget.spend(node, 1);
         const step = isAssumed ? unexaminedStep(node, to) : await this.#step(node, gate, to);
         if (!step || !mayImprove([step, ...rest], known)) continue;
@@ -253,13 +252,13 @@ export class Reach {
   }
 
   async #candidates(index: NodeIndex, gate: Gate, to?: PrincipalNode): Promise<Iterable<PrincipalNode>> {
-    await this.#slice.yieldIfDue();
+    await yieldIfDue();
     return index.candidates(gate, this.#steps.policyOf(gate), to && this.#snapshot.held.get(to.id)?.keys());
   }
 
   /** `to` is the node behind the gate, unless that is the subject. */
   async #step(from: PrincipalNode, gate: Gate, to?: PrincipalNode): Promise<AccessStep | undefined> {
-    await this.#slice.yieldIfDue();
+    await yieldIfDue();
     return this.#steps.find(from, gate) ?? (to && this.#heldStep(from, to));
   }
 
@@ -291,9 +290,9 @@ export class Reach {
     };
     for (let at = 0; at < nodes.length; at += LOADS_AT_ONCE) {
       await Promise.all(nodes.slice(at, at + LOADS_AT_ONCE).map(load));
-      await this.#slice.yieldIfDue();
+      await yieldIfDue();
     }
-    return new NodeIndex(nodes, this.#slice);
+    return new NodeIndex(nodes);
   }
 
   /** Throws SubjectError if a tenant's question would take too much memory. */
@@ -363,18 +362,18 @@ async function readSnapshot({
   ]);
   // Read the journal last, so that a trust that was removed in the meantime leaves its sessions.
   const issued = new Issued(await deliveries(ISSUED));
+  const oldestSessionKey = sessionKeysSince();
   const held = new Map<string, Map<string, Permit[]>>();
   const idOf = (holder: string): string => holder.replace(/^[0-9]{12}\//, '');
-  const slice = new TimeSlice();
   for (const delivery of issued.all) {
     const { accessKeyId, last, sessionKeyCreated = Infinity } = delivery;
-    if (sessionKeyCreated < sessionKeysSince()) continue;
+    if (sessionKeyCreated < oldestSessionKey) continue;
     const key = accessKeyId === undefined ? undefined : await rows.get(accessKeyTable, accessKeyId);
     if (last <= now() || (accessKeyId !== undefined && key === undefined)) continue;
     // A federated user's session counts as one of the user that created it.
     const isFederated = delivery.of === federatedHolder(originOf(delivery.of));
     const of = key?.value.user ?? (isFederated ? delivery.holder : delivery.of);
-    await slice.yieldIfDue();
+    await yieldIfDue();
     const permit: Permit =
       last >= Number.MAX_SAFE_INTEGER
         ? { kind: 'access key', on: of, id: accessKeyId ?? 'of unknown id' }

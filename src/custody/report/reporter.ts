@@ -224,7 +224,7 @@ export class Reporter {
     const judge = async (
       each: FoundSubject,
     ): Promise<{ readonly subject?: SubjectReport; readonly omitted?: Omitted }> => {
-      // Evaluation is slow, so yield to the event loop to let the server handle other requests.
+      // Evaluation is slow, so yield to the event loop to let other questions proceed.
       await turn();
       try {
         return { subject: await subjectReport(each, parts) };

@@ -43,8 +43,7 @@ const ARRIVAL = 'arrival/';
 
 const refuse = (): Promise<never> => Promise.reject(new Error("a tenant's view supports only get and scan"));
 
-/** Returns the view. Every read waits for `pace` before it resolves. */
-export function rowsOfAccount(rows: Rows, account: AccountId, pace: () => Promise<void>): Rows {
+export function rowsOfAccount(rows: Rows, account: AccountId): Rows {
   const ownsBucket = async (id: string) =>
     (await rows.get(bucketTable, id.split('/')[0] ?? ''))?.value.account === account;
 
@@ -57,9 +56,7 @@ export function rowsOfAccount(rows: Rows, account: AccountId, pace: () => Promis
   async function get<T>(table: Table<T>, id: string): Promise<Stored<T> | undefined> {
     const by = ownershipOf(table.name);
     const row = await rows.get(table, id);
-    const own = row !== undefined && (await isOwn(by, row)) ? row : undefined;
-    await pace();
-    return own;
+    return row !== undefined && (await isOwn(by, row)) ? row : undefined;
   }
 
   /** Fills the page with the account's rows, so that neither its length nor its cursor depends on other accounts. */
@@ -74,7 +71,6 @@ export function rowsOfAccount(rows: Rows, account: AccountId, pace: () => Promis
     for (let range = options; ; ) {
       const page = await rows.scan(table, prefix || (by === 'id' ? account : ''), range);
       for (const row of page) if (await isOwn(by, row)) own.push(row);
-      await pace();
       const after = page[limit - 1]?.id;
       if (after === undefined || own.length >= limit) return own.slice(0, limit);
       range = { after, limit };

@@ -5,6 +5,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { type AccountId, accountInArn } from '../../core/ids.ts';
+import { yieldIfDue } from '../../core/time-slice.ts';
 import { type Delivery, UNKNOWN_HOLDER } from '../../platform/audit/views/deliveries.ts';
 import { listAccounts } from '../../platform/auth/accounts.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
@@ -27,14 +28,13 @@ import { rowsOfAccount } from './rows.ts';
 export interface ServerSources {
   readonly all: ReporterParts;
   readonly clusters: ClusterParts;
-  readonly pace: () => Promise<void>;
 }
 
 export async function tenantSources(
-  { all, clusters, pace }: ServerSources,
+  { all, clusters }: ServerSources,
   account: AccountId,
 ): Promise<ReporterParts> {
-  const rows = rowsOfAccount(all.rows, account, pace);
+  const rows = rowsOfAccount(all.rows, account);
   const own = await Array.fromAsync(scanAll(rows, clusterTable, ''), ({ value }) => value);
   const otherMachine = own.some(({ elsewhere, machines }) => elsewhere && !machines)
     ? clusters.otherMachine
@@ -82,14 +82,14 @@ export async function tenantSources(
     // A tenant learns the journal's size only from the checkpoint, which is public.
     tree: all.tree,
     journal: { size: 0, catchUp: async () => {}, read: async function* () {} },
-    admit: (found, collected) => {
+    admit: async (found, collected) => {
       requireJudgeable(found, collected);
-      return pace();
+      await yieldIfDue();
     },
   };
 }
 
-/** An evaluation cannot be interrupted, and its time grows faster than these two numbers, which tenants control. */
+/** An evaluation holds up all other questions, and its time grows faster than these two numbers, which tenants control. */
 const MAX_FACTS = 500;
 const MAX_OUTSIDERS = 20;
 

@@ -1,4 +1,3 @@
-import { refuseUnknown } from '../../custody/api.ts';
 import type { Reporter } from '../../custody/report/reporter.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { listOf, structure, text, type ValueOf } from '../../platform/service/operator/shapes.ts';
@@ -21,7 +20,7 @@ const subject = { type: 'string', min: 1, max: 2_048 } as const;
 const action = { type: 'string', pattern: '(kms|s3|ec2|ebs):[A-Za-z0-9]+' } as const;
 
 /** Lists who could perform an action, or give itself permission to, and the conditions that remain. */
-export const listAccess = (reporter: Reporter) =>
+export const listAccess = (whoCan: Reporter['whoCan']) =>
   operatorOperation({
     name: 'ListAccess',
     input: structure({ Action: action, Subject: subject }),
@@ -29,7 +28,7 @@ export const listAccess = (reporter: Reporter) =>
     readOnly: true,
     audit: ['Action', 'Subject'],
     async run({ Action, Subject }, call) {
-      const { arn, paths } = await reporter.whoCan(Action, Subject).catch(refuseUnknown);
+      const { arn, paths } = await whoCan(Action, Subject);
       call.record.resources.push(arn);
       const Access = Array.from(paths, ([Principal, steps]) => ({
         Principal,

@@ -1,13 +1,10 @@
 /** Connects the custody report with the services of this front. */
 
-import { custodyApi } from '../../custody/api.ts';
-import { Clusters } from '../../custody/collect/clusters.ts';
+import type { SharedApi } from '../../custody/api.ts';
 import { declarationsIn } from '../../custody/declarations.ts';
 import { withNodes } from '../../custody/node-hosts.ts';
-import { Reporter } from '../../custody/report/reporter.ts';
-import { tenantApi } from '../../custody/tenant/api.ts';
-import { Pacer } from '../../custody/tenant/pacer.ts';
-import { type ServerSources, tenantSources } from '../../custody/tenant/sources.ts';
+import { CustodyThread } from '../../custody/thread/client.ts';
+import type { FrontSources } from '../../custody/thread/messages.ts';
 import { HsmError } from '../../hsm/protocol/errors.ts';
 import { modes } from '../../hsm/protocol/values.ts';
 import { newLogWarnings } from '../../log/identity.ts';
@@ -45,14 +42,22 @@ export type ServerCustody = Awaited<ReturnType<typeof startCustody>>;
 
 /** Connects the report with the service `lockholm`, and returns it for the operator. */
 export async function startCustody(front: CustodyStart, server: ServerFacts) {
-  const sources = await sourcesOf(front, server);
+  const thread = new CustodyThread(await sourcesOf(front, server));
   const { questions } = await front.host.use(lockholmService);
-  questions.connect(async (account) => tenantApi(await tenantSources(sources, account), account));
-  const reporter = new Reporter(sources.all);
-  return { reporter, api: custodyApi(sources.all, reporter) };
+  questions.connect((account, name, input) => thread.answer(account, name, input as never) as never);
+  const api: SharedApi = {
+    AskCustody: (input) => thread.answer(undefined, 'AskCustody', input),
+    CompareEncryption: (input) => thread.answer(undefined, 'CompareEncryption', input),
+    ExplainCustody: (input) => thread.answer(undefined, 'ExplainCustody', input),
+    ReportCustody: (input) => thread.answer(undefined, 'ReportCustody', input),
+  };
+  return {
+    api,
+    whoCan: (action: string, subject: string) => thread.answer(undefined, 'WhoCan', { action, subject }),
+  };
 }
 
-async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<ServerSources> {
+async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<FrontSources> {
   const { settings, clock, rows, domain, audit, host, isNode } = front;
   const { listen, data } = settings;
   const cloudHsm = await host.use(cloudHsmService);
@@ -62,7 +67,7 @@ async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<Serv
     volumeMachines: await volumeMachines(rows),
     ...(await withNodes(await machineOf(server, listen.host), rows, domain.inForce.sealGeneration, isNode)),
   });
-  const clusters: ServerSources['clusters'] = {
+  const clusters: FrontSources['clusters'] = {
     rows,
     now,
     machine,
@@ -77,7 +82,7 @@ async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<Serv
     refreshStatus: (hsmId) => refreshHsmStatus(hsmId, cloudHsm),
     recordExports: (cluster) => recordedExports(cluster, cloudHsm),
   };
-  const all: ServerSources['all'] = {
+  const all: FrontSources['all'] = {
     rows,
     now,
     machine: async () => ({ ...(await machine()), settingSecrets: await settingSecrets(settings) }),
@@ -99,11 +104,10 @@ async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<Serv
     deliveries: audit.deliveries,
     permissionsChangedAt: audit.permissionsChangedAt,
     checksNoSignatures: () => settings.dev,
-    hsm: new Clusters(clusters),
     journal: audit.journal,
     tree: front.tree,
   };
-  return { all, clusters, pace: new Pacer().wait };
+  return { all, clusters };
 }
 
 async function refreshHsmStatus(hsmId: string, { host }: CloudHsm): Promise<void> {

@@ -10,25 +10,30 @@ import type { ServiceError } from '../../core/errors.ts';
 import type { HttpHead } from '../../core/http-head.ts';
 import type { Region } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
+import { asParty } from '../../core/party.ts';
+import { yieldIfBusy } from '../../core/time-slice.ts';
 import type { EncodedEvent, EventFacts, Journal } from '../audit/contract.ts';
 import type { Authenticated } from '../auth/authenticator.ts';
 import type { Authorizer } from '../auth/authorizer.ts';
 import { isConflict, retryConflicts } from '../database/conflict.ts';
 import type { Rows, RowsChange } from '../database/rows-contract.ts';
 import { PipelineCall } from './call.ts';
+import { CallMemory } from './call-memory.ts';
 import { Counters } from './counters.ts';
 import { tooManyEvents, toServiceError } from './errors.ts';
 import { eventFacts } from './event-facts.ts';
 import { EventLoopBatch } from './event-loop-batch.ts';
-import type { RequestBody } from './http/body-stream.ts';
 import type { Client } from './http/trusted-proxies.ts';
-import type { Admission, JournalBudget } from './journal-budget.ts';
+import { type Admission, type JournalBudget, partyOf } from './journal-budget.ts';
 import type { Ledger } from './ledger.ts';
 import { atLimitOf } from './limits.ts';
-import type { Protocol, Reply, Route } from './protocol.ts';
+import type { Protocol, Reply } from './protocol.ts';
 import { RowQueues } from './row-queues.ts';
 import type { BoundOperation, Fields } from './services.ts';
+import { discard, ExternalSource, type Request, type Source } from './source.ts';
 import { ThrottledCalls } from './throttled-calls.ts';
+
+export type { Request };
 
 export interface PipelineParts {
   readonly rows: Rows;
@@ -50,19 +55,6 @@ export interface PipelineParts {
   readonly beforeAnswer?: (call: PipelineCall) => Promise<void> | undefined;
 }
 
-/** A request whose body was read, or arrives as a stream under a declared hash. */
-export interface Request {
-  readonly head: HttpHead;
-  readonly requestId: string;
-  readonly protocol: Protocol;
-  readonly route: Route;
-  /** The hex SHA-256 of the body, or the declared value for a streamed body. */
-  readonly payloadHash: string;
-  readonly stream?: RequestBody;
-  /** Decodes the input. */
-  read(): Fields | Promise<Fields>;
-}
-
 /** A call from within Lockholm, on behalf of a user or of Lockholm itself. */
 export interface InternalRequest {
   readonly bound: BoundOperation;
@@ -82,23 +74,15 @@ export interface InternalRequest {
 /** Receives each external call with its duration in milliseconds, and its error if it failed. It MUST NOT throw. */
 export type CallObserver = (bound: BoundOperation, ms: number, error: ServiceError | undefined) => void;
 
-/** The maximum number of changes queued for one row, which is a few seconds of work for the store. */
+/** The maximum number of changes that a party queues for one row, which is a few seconds of work for the store. */
 const MAX_WAITING = 1000;
 export const NEWEST_TLS = '1.3';
 const UNWRITABLE = 'the journal cannot be written';
 
 interface Arrival {
   readonly request: Request;
-  readonly authenticated: () => void;
+  readonly authenticated: (party: string) => void;
   readonly answer: (reply: Reply) => void;
-}
-
-/** Supplies a call's input and encodes its output. */
-interface Source<Answer> {
-  read(): Fields | Promise<Fields>;
-  encode(output: unknown): Answer;
-  /** Absent for an internal call. */
-  readonly protocol?: Protocol;
 }
 
 /** Thrown to restart a call that had to wait for its row locks. It keeps the locks for the next attempt. */
@@ -114,6 +98,7 @@ export class Pipeline {
   onUnauthenticated: ((head: HttpHead, sourceIp: string, errorCode: string) => void) | undefined;
   readonly #parts: PipelineParts;
   readonly #queues = new RowQueues(MAX_WAITING);
+  readonly #memory = new CallMemory();
   readonly #turn = new EventLoopBatch<Arrival>((arrivals) => {
     const caughtUp = this.catchUp();
     for (const arrival of arrivals) void this.#answer(arrival, caughtUp);
@@ -142,7 +127,7 @@ export class Pipeline {
   }
 
   /** Handles a request, and never throws. Calls `authenticated` if the sender is verified, then `answer` once. */
-  serve(request: Request, authenticated: () => void, answer: (reply: Reply) => void): void {
+  serve(request: Request, authenticated: (party: string) => void, answer: (reply: Reply) => void): void {
     this.#turn.add({ request, authenticated, answer });
   }
 
@@ -186,19 +171,24 @@ export class Pipeline {
       answer(this.refuse(protocol, error, requestId));
       return;
     }
-    // An anonymous client's connection stays unauthenticated, so it can still be evicted.
-    if (sender.caller.type !== 'Anonymous') authenticated();
     const call = this.#callOf(request, sender);
-    let reply: Reply;
-    let failure: ServiceError | undefined;
-    try {
-      reply = await this.#perform(call, { read: request.read, encode: route.encode, protocol });
-    } catch (error) {
-      failure = error as ServiceError;
-      reply = protocol.errorReply(failure);
-    }
-    this.onAnswered?.(route.bound, performance.now() - began, failure);
-    answer(reply);
+    const party = sender.caller.type === 'Operator' ? 'operator' : partyOf(call);
+    // An anonymous client's connection stays unauthenticated, so it can still be evicted.
+    if (sender.caller.type !== 'Anonymous') authenticated(party);
+    void asParty(party, async () => {
+      const source = new ExternalSource(request, call, this.#memory);
+      let reply: Reply;
+      let failure: ServiceError | undefined;
+      try {
+        reply = await this.#perform(call, source);
+      } catch (error) {
+        failure = error as ServiceError;
+        reply = protocol.errorReply(failure);
+      }
+      source.release?.();
+      this.onAnswered?.(route.bound, performance.now() - began, failure);
+      answer(reply);
+    });
   }
 
   /**
@@ -207,24 +197,23 @@ export class Pipeline {
    * same turn reach the same step, so that its code stays in the processor's caches.
    */
   async #perform<Answer>(call: PipelineCall, source: Source<Answer>): Promise<Answer> {
-    const { operation, validate } = call.bound;
     let answer: Answer | undefined;
     let event: EncodedEvent;
     try {
+      source.admit?.();
+      const waiting = yieldIfBusy();
+      if (waiting !== undefined) await waiting;
       const reading = source.read();
       const input = reading instanceof Promise ? await reading : reading;
-      validate(input);
+      call.bound.validate(input);
       call.input = input;
       const checking = this.#parts.beforeResolve?.(call);
       if (checking !== undefined) await checking;
-      const output = await this.#retryConflicts(call, async () => {
-        const { targets, resolved } = await operation.resolve(input, call);
-        await this.#authorise(call, targets);
-        if (!this.#admit(call, 'authorised')) throw tooManyEvents('authorised');
-        recordOwners(call, targets);
-        return operation.run(input, call, resolved);
+      const output = await this.#retryConflicts(call, () => this.#run(call, input));
+      answer = source.encode(output, (next) => {
+        call.restart();
+        return this.#run(call, next);
       });
-      answer = source.encode(output);
       event = call.committed ?? this.#parts.encodeEvent(eventFacts(call));
     } catch (error) {
       await discard(answer);
@@ -239,6 +228,18 @@ export class Pipeline {
       throw error;
     }
     return answer;
+  }
+
+  async #run(call: PipelineCall, input: Fields): Promise<unknown> {
+    const { operation } = call.bound;
+    const { targets, resolved } = await operation.resolve(input, call);
+    // Other parties may be waiting for the rows that the call holds.
+    const waiting = call.held?.size ? undefined : yieldIfBusy();
+    if (waiting !== undefined) await waiting;
+    await this.#authorise(call, targets);
+    if (!this.#admit(call, 'authorised')) throw tooManyEvents('authorised');
+    recordOwners(call, targets);
+    return operation.run(input, call, resolved);
   }
 
   /**
@@ -372,6 +373,3 @@ function recordOwners({ account, record: { owners } }: PipelineCall, targets: re
   for (const { account: owner } of targets)
     if (owner !== account && !owners.includes(owner)) owners.push(owner);
 }
-
-/** Closes the file that an answer may hold open, when the answer is not sent. */
-const discard = (reply: unknown): Promise<void> | undefined => (reply as Reply | undefined)?.stream?.close();

@@ -28,16 +28,28 @@ export interface Reply {
   readonly requestIdHeaders?: readonly string[];
   /** If set, it is sent instead of `body`. */
   readonly stream?: ReplyStream;
+  /** MUST be called once, when the reply is sent or dropped. Until then its memory counts against the caller. */
+  readonly release?: () => void;
 }
 
 /** A body that is not text. MUST be closed, whether or not all of it was sent. */
 export interface ReplyStream {
-  /** The total size in bytes. For HEAD, it is the size that GET would return. */
-  readonly length: number;
+  /** The total size in bytes, if it is known. For HEAD, it is the size that GET would return. */
+  readonly length: number | undefined;
+  /** The memory that stays in use while the client does not read, unless the service counts it itself. */
+  readonly heldBytes?: number;
   readonly chunks: readonly Buffer[] | AsyncIterable<readonly Buffer[]>;
   /** Called when a chunk has been sent, so that its memory can be reused. */
   readonly sent?: (chunk: Buffer) => void;
   close(): Promise<void>;
+}
+
+/** Lets a route answer with all pages of a listing. */
+export interface Listing {
+  readonly requestId: string;
+  readonly input: Fields;
+  /** Authorises and runs the operation again, as part of the same event. It MUST only be used while the reply is sent. */
+  nextPage(input: Fields): Promise<unknown>;
 }
 
 interface RouteTo {
@@ -47,6 +59,8 @@ interface RouteTo {
   /** Bytes. */
   readonly bodyLimit: number;
   encode(output: unknown): Reply;
+  /** Replaces `encode` if the reply may be a stream of pages. */
+  readonly encodeListing?: (firstPage: unknown, listing: Listing) => Reply;
   /**
    * If the operation takes long, this start of the response is sent early, followed by white space until the operation
    * ends. The rest of the response follows, even if it is an error. Returns undefined while the headers are unknown.

@@ -149,7 +149,12 @@ function encoderOf({ output, responseCode: status }: HttpBinding, shape: Structu
     );
     if (payload === undefined) return { status, headers, contentType: CONTENT_TYPE, body: write(fields) };
     const bytes = fields[payload] as Buffer;
-    const stream = { length: bytes.length, chunks: [bytes], close: async () => undefined };
+    const stream = {
+      length: bytes.length,
+      heldBytes: bytes.length,
+      chunks: [bytes],
+      close: async () => undefined,
+    };
     return { status, headers, contentType: 'application/octet-stream', body: '', stream };
   };
 }

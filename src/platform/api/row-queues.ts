@@ -1,7 +1,9 @@
 /**
- * Locks rows within this process. Changes of a row wait for each other in order of arrival, so that a change which had
- * a conflict runs again alone. Conflicts with other nodes are found at the commit.
+ * Locks rows within this process. Changes of a row wait for each other, so that a change which had a conflict runs again
+ * alone. Parties take turns at a row. Conflicts with other nodes are found at the commit.
  */
+import { RoundRobin } from '../../core/fair-queue.ts';
+import { currentParty } from '../../core/party.ts';
 import type { RowRef } from '../database/contract.ts';
 import type { RowsChange } from '../database/rows-contract.ts';
 import { tooManyChanges } from './errors.ts';
@@ -9,13 +11,13 @@ import { tooManyChanges } from './errors.ts';
 /** Rows that one call holds, until it releases them all. */
 export type HeldRows = Set<string>;
 
-/** A set of FIFO row locks. A caller MUST `release` its rows, even if `take` rejects. */
+/** A set of row locks. A caller MUST `release` its rows, even if `take` rejects. */
 export class RowQueues {
-  /** The callers that wait for a row, keyed by the row. */
-  readonly #queues = new Map<string, (() => void)[]>();
+  /** The rows that are locked, with their waiting callers once there are any. */
+  readonly #queues = new Map<string, RoundRobin<() => void> | undefined>();
   readonly #limit: number;
 
-  /** `limit` is the maximum number of waiters per row. */
+  /** `limit` is the maximum number of waiters of one party for one row. */
   constructor(limit: number) {
     this.#limit = limit;
   }
@@ -42,7 +44,7 @@ export class RowQueues {
 
   release(held: HeldRows): void {
     for (const row of held) {
-      const next = this.#queues.get(row)?.shift();
+      const next = this.#queues.get(row)?.take();
       if (next === undefined) this.#queues.delete(row);
       else next();
     }
@@ -51,14 +53,15 @@ export class RowQueues {
 
   #hold(held: HeldRows, row: string): void {
     held.add(row);
-    if (!this.#queues.has(row)) this.#queues.set(row, []);
+    if (!this.#queues.has(row)) this.#queues.set(row, undefined);
   }
 
   /** Waits until the current holder passes the row on, without releasing it in between. */
   #wait(row: string): Promise<void> {
-    const queue = this.#queues.get(row) ?? [];
-    if (queue.length >= this.#limit) throw tooManyChanges();
-    return new Promise((resolve) => queue.push(resolve));
+    const [party, queue] = [currentParty(), this.#queues.get(row) ?? new RoundRobin<() => void>()];
+    if (queue.sizeOf(party) >= this.#limit) throw tooManyChanges();
+    this.#queues.set(row, queue);
+    return new Promise((resolve) => queue.add(party, resolve));
   }
 }
 

@@ -5,7 +5,7 @@
 
 import type { Caller, SessionClaims } from '../../core/call.ts';
 import { cacheKeyOf, LruCache, MIB } from '../../core/lru-cache.ts';
-import { TimeSlice } from '../../core/time-slice.ts';
+import { yieldIfDue } from '../../core/time-slice.ts';
 import { retryConflicts } from '../database/conflict.ts';
 import { StoreError } from '../database/contract.ts';
 import type { Rows } from '../database/rows-contract.ts';
@@ -119,10 +119,9 @@ export class CallerPermissions {
     ];
     const stored = references.filter((reference) => reference !== '' && !awsPolicies.has(reference));
     await Promise.all(stored.map((id) => load(managedPolicyTable, id)));
-    const slice = new TimeSlice();
     for (const row of loaded.values()) {
       if (row !== null) this.#compileOnce(row);
-      await slice.yieldIfDue();
+      await yieldIfDue();
     }
     const found = this.#collect(
       caller,

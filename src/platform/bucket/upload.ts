@@ -1,5 +1,8 @@
 /** Writes of objects: one request up to a part's size, and S3's multipart upload above it. */
+
 import { randomUUID } from 'node:crypto';
+import { FairQueue } from '../../core/fair-queue.ts';
+import { currentParty } from '../../core/party.ts';
 import { parseXml, writeXml } from '../api/rest-xml/xml.ts';
 import { BucketError } from './errors.ts';
 import { type BucketRequest, Payload, type Transport } from './transport.ts';
@@ -11,6 +14,7 @@ const PARTS_IN_FLIGHT = 3;
 /** An upload buffers this much outside the budget, so that small objects never wait for large ones. */
 const UNBUDGETED_BYTES = 256 * 1024;
 const BUDGET_WAIT_MS = 60_000;
+const PARTY_SHARE = 3 / 4;
 const MAX_REPLY_BYTES = 64 * 1024;
 /** A random value for each write. If an answer is lost, it shows whether the stored object is this write's. */
 const WRITE_ID = 'x-amz-meta-write-id';
@@ -27,36 +31,23 @@ export interface WriteOptions {
 
 /** Limits the parts that all uploads of a client keep in memory. */
 export class PartBudget {
-  #free: number;
-  readonly #waiting = new Set<() => void>();
+  readonly #parts: FairQueue;
 
   constructor(bytes: number) {
-    this.#free = Math.max(1, Math.floor(bytes / PART_BYTES));
+    const parts = Math.max(1, Math.floor(bytes / PART_BYTES));
+    // A client that sends slowly holds its parts for as long as it likes.
+    this.#parts = new FairQueue(parts, { slots: Math.ceil(parts * PARTY_SHARE) });
   }
 
   /** Resolves with the function that returns the part to the budget. Rejects with `unavailable` after a minute. */
-  async acquire(): Promise<() => void> {
-    if (this.#free > 0) this.#free--;
-    else await this.#wait();
-    return () => {
-      const [next] = this.#waiting;
-      if (next === undefined) this.#free++;
-      else next();
-    };
-  }
-
-  #wait(): Promise<void> {
+  acquire(): Promise<() => void> {
+    const entering = Promise.resolve(this.#parts.enter(currentParty()));
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
-        this.#waiting.delete(proceed);
+        void entering.then((release) => release());
         reject(new BucketError('unavailable', 'Too many uploads to the bucket are in progress.'));
       }, BUDGET_WAIT_MS);
-      const proceed = () => {
-        this.#waiting.delete(proceed);
-        clearTimeout(timer);
-        resolve();
-      };
-      this.#waiting.add(proceed);
+      void entering.then(resolve).finally(() => clearTimeout(timer));
     });
   }
 }

@@ -1,6 +1,9 @@
+import { asParty, SERVER } from '../../core/party.ts';
+
 /**
  * Makes concurrent callers share runs of `work`, such as erasing deleted rows. A call during a run waits for the next
- * run, because the current one may have missed what the caller needs.
+ * run, because the current one may have missed what the caller needs. A run does not wait for the turn of the
+ * party that began it.
  */
 export function coalesceRuns(work: () => Promise<unknown>): () => Promise<void> {
   let running: Promise<void> = Promise.resolve();
@@ -8,7 +11,7 @@ export function coalesceRuns(work: () => Promise<unknown>): () => Promise<void> 
   return () => {
     next ??= running.then(async () => {
       next = undefined;
-      const run = Promise.resolve(work()).then(() => undefined);
+      const run = Promise.resolve(asParty(SERVER, work)).then(() => undefined);
       running = run.catch(() => undefined);
       await run;
     });

@@ -1,5 +1,8 @@
 /** Implements rows-contract.ts over a store. */
 
+import { FairQueue } from '../../core/fair-queue.ts';
+import { currentParty, SERVER } from '../../core/party.ts';
+import { yieldIfDue } from '../../core/time-slice.ts';
 import { EntrySums, entriesOf } from './charges.ts';
 import { isId } from './check.ts';
 import { coalesceRuns } from './coalesce-runs.ts';
@@ -37,6 +40,9 @@ const CACHE_ROWS = 100_000;
 const CACHE_BYTES = 16 * 1024 * 1024;
 /** Entries of the change feed read at once. */
 const FEED = 1000;
+/** This leaves some of PostgreSQL's connections to commits and to reads of single rows, whatever the parties list. */
+const SCANS_AT_ONCE = 6;
+const ROWS_PER_STEP = 16;
 
 /** Wraps a store with row MACs and a cache. The table `domain` is excluded, because it authenticates itself. */
 export async function openRows(
@@ -54,6 +60,7 @@ class AuthenticatedRows implements FrontRows {
   readonly #authenticator: RowAuthenticator;
   readonly #tables = new Map<TableName, RowTable>();
   readonly #limits: CacheLimits;
+  readonly #scans = new FairQueue(SCANS_AT_ONCE, { slots: SCANS_AT_ONCE / 2 });
   readonly #listeners = new FeedListeners();
   readonly watch = this.#listeners.watch;
   /** The arguments of `invalidate` that the listeners have yet to get. */
@@ -92,23 +99,32 @@ class AuthenticatedRows implements FrontRows {
   }
 
   /** Does not cache what it reads: a long listing would evict the rows in use. */
-  async scan<T>(
-    { name: table }: Table<T>,
-    prefix: string,
-    options: ScanOptions,
-  ): Promise<readonly Stored<T>[]> {
-    const cache = this.#table(table);
-    const rows = await this.#store.scan(table, prefix, options);
-    const cached = rows.map((row) => {
-      const found = cache.peek(row.id);
-      return found?.version === row.version && found.mac === macText(row) ? found : undefined;
+  scan<T>({ name: table }: Table<T>, prefix: string, options: ScanOptions): Promise<readonly Stored<T>[]> {
+    return this.#inTurn(async () => {
+      const cache = this.#table(table);
+      const rows = await this.#store.scan(table, prefix, options);
+      const cached = rows.map((row) => {
+        const found = cache.peek(row.id);
+        return found?.version === row.version && found.mac === macText(row) ? found : undefined;
+      });
+      await this.#verify(rows.filter((_, i) => cached[i] === undefined));
+      const decoded: Stored<T>[] = [];
+      for (const [i, row] of rows.entries()) {
+        if (i % ROWS_PER_STEP === ROWS_PER_STEP - 1) await yieldIfDue();
+        decoded.push((cached[i] ?? decodeRow(row)) as Stored<T>);
+      }
+      return decoded;
     });
-    await this.#verify(rows.filter((_, i) => cached[i] === undefined));
-    return rows.map((row, i) => (cached[i] ?? decodeRow(row)) as Stored<T>);
   }
 
   count({ name: table }: Table<object>, prefix: string): Promise<number> {
-    return this.#store.count(table, prefix);
+    return this.#inTurn(() => this.#store.count(table, prefix));
+  }
+
+  /** The server's own scans do not queue, because a scan that holds a slot may be waiting for them. */
+  #inTurn<T>(scan: () => Promise<T>): Promise<T> {
+    const party = currentParty();
+    return party === SERVER ? scan() : this.#scans.run(party, scan);
   }
 
   async commit(change: RowsChange): Promise<void> {

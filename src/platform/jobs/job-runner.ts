@@ -11,15 +11,9 @@ import { errorOrigin, type Log } from '../../wire/process-log.ts';
 import type { JobStatus } from '../database/nodes.ts';
 import type { Rows, Stored } from '../database/rows-contract.ts';
 import { type ClockDoubt, type ClockGuard, explainDoubt, needsOperator, pausedUntil } from './clock-guard.ts';
+import { DueJobs, jobsDueAt } from './due-jobs.ts';
 import { JobLease } from './job-lease.ts';
-import {
-  dueTimeOf,
-  type JobRecord,
-  type JobRequest,
-  jobTable,
-  kindPrefix,
-  MAX_PAUSE_MS,
-} from './job-record.ts';
+import { dueTimeOf, type JobRecord, type JobRequest, MAX_PAUSE_MS } from './job-record.ts';
 
 export { type JobRequest, schedule } from './job-record.ts';
 
@@ -65,7 +59,6 @@ export interface JobRunnerOptions {
   readonly concurrency?: number;
 }
 
-const PAGE = 32;
 const retryAfter = exponentialBackoff(1000, MAX_PAUSE_MS);
 
 /**
@@ -83,6 +76,7 @@ export class JobRunner {
   readonly #running = new Map<string, { readonly lease: JobLease; readonly ended: Promise<void> }>();
   /** The kind of each job whose last run failed, by kind, due time and id. A retry keeps these three. */
   readonly #failing = new Map<string, string>();
+  readonly #due: DueJobs;
   #doubt: ClockDoubt | undefined;
   #held: readonly string[] = [];
   #stopPolling: (() => void) | undefined;
@@ -93,6 +87,7 @@ export class JobRunner {
     this.#options = { ...options, leaseMs: options.leaseMs ?? 30_000 };
     this.#pollMs = options.pollMs ?? 1000;
     this.#concurrency = options.concurrency ?? 4;
+    this.#due = new DueJobs(options.rows);
   }
 
   start(): void {
@@ -136,42 +131,40 @@ export class JobRunner {
   async #beginDue(): Promise<void> {
     const now = this.#options.clock.now();
     this.#doubt = await this.#options.guard.check(now);
-    const isPaused = this.#doubt !== undefined && now < pausedUntil(this.#doubt);
-    const held: string[] = [];
-    for (const [kind, handler] of Object.entries(this.#options.handlers)) {
-      const waits = handler.destructive === 'retention' ? this.#doubt : handler.destructive && isPaused;
-      if (!waits) await this.#beginKind(kind, handler, now);
-      else if ((await this.#due(kind, now, undefined, 1)).length > 0) held.push(kind);
+    const { rows, handlers } = this.#options;
+    const kinds = Object.keys(handlers).filter((kind) => !this.#isHeld(kind, now));
+    if (this.#hasFreeSlot) await this.#due.refresh(kinds, now, (job) => this.#isAvailable(job));
+    while (this.#hasFreeSlot) {
+      const job = this.#due.take((each) => this.#canStart(each, now));
+      if (job === undefined) break;
+      if (this.#isAvailable(job)) this.#begin(job, handlers[job.value.kind] as JobHandler, now);
     }
+    const held: string[] = [];
+    for (const kind of Object.keys(handlers))
+      if (this.#isHeld(kind, now) && !(await jobsDueAt(rows, kind, now).next()).done) held.push(kind);
     const newlyHeld = held.filter((kind) => !this.#held.includes(kind));
     this.#held = held;
     if (this.#doubt && newlyHeld.length > 0)
       this.#options.log('jobs-held', { kinds: newlyHeld.join(' '), message: explainDoubt(this.#doubt) });
   }
 
-  async #beginKind(kind: string, handler: JobHandler, now: number): Promise<void> {
-    for (let after: string | undefined; ; ) {
-      const page = await this.#due(kind, now, after, PAGE);
-      for (const stored of page) {
-        if (this.#running.size >= this.#concurrency || this.#stopped) return;
-        if (handler.isSerial && this.#running.keys().some((id) => id.startsWith(kindPrefix(kind)))) return;
-        if (this.#isAvailable(stored)) this.#begin(stored, handler, now);
-      }
-      if (page.length < PAGE) return;
-      after = page.at(-1)?.id;
-    }
+  get #hasFreeSlot(): boolean {
+    return this.#running.size < this.#concurrency && !this.#stopped;
   }
 
-  async #due(
-    kind: string,
-    now: number,
-    after: string | undefined,
-    limit: number,
-  ): Promise<readonly Stored<JobRecord>[]> {
-    const page = { limit, ...(after !== undefined && { after }) };
-    const found = await this.#options.rows.scan(jobTable, kindPrefix(kind), page);
-    const end = found.findIndex(({ id }) => dueTimeOf(id) > now);
-    return end === -1 ? found : found.slice(0, end);
+  #isHeld(kind: string, now: number): boolean {
+    if (this.#doubt === undefined) return false;
+    const destructive = this.#options.handlers[kind]?.destructive;
+    return destructive === 'retention' || (destructive === true && now < pausedUntil(this.#doubt));
+  }
+
+  /** The job was read at an earlier poll, so the clock is checked again. One account never gets the last slot. */
+  #canStart({ id, value: { kind, payload } }: Stored<JobRecord>, now: number): boolean {
+    if (dueTimeOf(id) > now || this.#isHeld(kind, now)) return false;
+    const running = [...this.#running.values()].map(({ lease }) => lease.record);
+    if (this.#options.handlers[kind]?.isSerial && running.some((job) => job.kind === kind)) return false;
+    const own = running.filter((job) => job.payload.account === payload.account).length;
+    return payload.account === undefined || own < Math.max(1, this.#concurrency - 1);
   }
 
   #isAvailable({ id, value: { lease, payload, crashes = 0 } }: Stored<JobRecord>): boolean {

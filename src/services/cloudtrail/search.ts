@@ -1,9 +1,11 @@
 /** Searches an account's log, one bounded page at a time: docs/decisions/tenant-log.md. */
+
 import { ServiceError } from '../../core/errors.ts';
 import { FairQueue } from '../../core/fair-queue.ts';
 import type { AccountId } from '../../core/ids.ts';
 import { makePageToken, parsePageToken } from '../../core/paging.ts';
 import type { ListLogEntriesRequest, ListLogEntriesResponse, LogEntry } from '../../core/shapes/lockholm.ts';
+import { yieldIfDue } from '../../core/time-slice.ts';
 import { isDigest, isDigested } from '../../platform/audit/account-digest.ts';
 import type { AccountLog, AccountRange, JournalEntry } from '../../platform/audit/contract.ts';
 import { type ParsedEvent, parseEvent } from '../../platform/audit/entry.ts';
@@ -29,14 +31,14 @@ export type Visitor = (event: ParsedEvent, bytes: number) => 'full' | undefined;
 
 const PER_ACCOUNT = 8;
 const AT_ONCE = 2;
+const refusal = () => new ServiceError('ThrottlingException', 'Rate exceeded');
 /** A page ends after this time even if it is empty, so that other accounts get their turn. */
 const PAGE_MS = 250;
 const PAGE_BYTES = 2 * 1024 * 1024;
 
 export class LogSearch {
   readonly #log: AccountLog;
-  readonly #queue = new FairQueue(AT_ONCE);
-  readonly #open = new Map<AccountId, number>();
+  readonly #queue = new FairQueue(AT_ONCE, { open: { max: PER_ACCOUNT, refusal } });
 
   constructor(log: AccountLog) {
     this.#log = log;
@@ -106,21 +108,15 @@ export class LogSearch {
         const [before, after] = range.newestFirst ? [index + 1, index] : [index, index + 1];
         if (entry && visitor(entry) === 'full') return before;
         if (performance.now() >= end) return after;
+        await yieldIfDue();
       }
       return undefined;
     });
   }
 
   /** Runs bounded work on the log when it is the account's turn. Rejects with ThrottlingException. */
-  async inTurn<T>(account: AccountId, work: () => Promise<T>): Promise<T> {
-    const open = this.#open.get(account) ?? 0;
-    if (open >= PER_ACCOUNT) throw new ServiceError('ThrottlingException', 'Rate exceeded');
-    this.#open.set(account, open + 1);
-    try {
-      return await this.#queue.run(account, work);
-    } finally {
-      this.#open.set(account, (this.#open.get(account) ?? 1) - 1);
-    }
+  inTurn<T>(account: AccountId, work: () => Promise<T>): Promise<T> {
+    return this.#queue.run(account, work);
   }
 }
 

@@ -1,6 +1,6 @@
 /** Pagination with Marker, MaxItems and IsTruncated (IAM API reference, "ListUsers"). */
 
-import { isPageKey, takePage } from '../../core/paging.ts';
+import { isPageKey, PageItems } from '../../core/paging.ts';
 import { invalidInput } from '../../platform/auth/directory/errors.ts';
 
 export interface PageRequest {
@@ -32,11 +32,13 @@ export async function pageOf<T>(
   list: (after: string | undefined) => AsyncIterable<T> | Iterable<T>,
   keyOf: (item: T) => string,
 ): Promise<Page<T>> {
-  const found: T[] = [];
-  for await (const item of list(Marker === undefined ? undefined : decode(Marker)))
-    if (found.push(item) > MaxItems) break;
-  const { items, next } = takePage(found, MaxItems, (last) => Buffer.from(keyOf(last)).toString('base64url'));
-  return { items, IsTruncated: next !== undefined, ...(next !== undefined && { Marker: next }) };
+  const page = new PageItems<T>(MaxItems);
+  const { items } = page;
+  for await (const item of list(Marker === undefined ? undefined : decode(Marker))) {
+    if (page.add(item)) continue;
+    return { items, IsTruncated: true, Marker: Buffer.from(keyOf(items.at(-1) as T)).toString('base64url') };
+  }
+  return { items, IsTruncated: false };
 }
 
 /** Like `pageOf`, for an unsorted array. */

@@ -4,6 +4,7 @@
  */
 
 import { DAY_MS } from '../../core/clock.ts';
+import { FairQueue } from '../../core/fair-queue.ts';
 import { toAccountOfId } from '../../platform/database/charges.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
@@ -20,6 +21,8 @@ import { timers } from './timers.ts';
 const VALID_MS = DAY_MS;
 /** The limit of pending key generations per account. Each can occupy a processor for seconds. */
 const MAX_PENDING = 4;
+const refusal = () =>
+  throttled('You have exceeded the rate at which you may call KMS. Reduce the frequency of your calls.');
 
 export interface ImportKeyRow extends Wrapping {
   /** Base64. */
@@ -59,7 +62,8 @@ const importKeyRowId = (key: Pick<KeyRecord, 'account' | 'region' | 'id'>, publi
 export class ImportKeys {
   readonly #rows: Rows;
   readonly #backend: ImportBackend;
-  readonly #pendingByAccount = new Map<string, number>();
+  /** The engine's client limits how many run. */
+  readonly #generating = new FairQueue(Number.POSITIVE_INFINITY, { open: { max: MAX_PENDING, refusal } });
 
   constructor(rows: Rows, backend: ImportBackend) {
     this.#rows = rows;
@@ -69,7 +73,9 @@ export class ImportKeys {
   /** Generates an import key and its token. The returned change conflicts if the KMS key was modified meanwhile. */
   async create(stored: StoredKey, wrapping: Wrapping, time: number) {
     const key = stored.value;
-    const { publicKey, publicKeyHash, token } = await this.#generate(key, wrapping);
+    const { publicKey, publicKeyHash, token } = await this.#generating.run(key.account, () =>
+      this.#backend.createKey(key, wrapping),
+    );
     const validTo = time + VALID_MS;
     const id = importKeyRowId(key, publicKeyHash);
     const content = encodeImportToken({ ...wrapping, validTo, publicKeyHash });
@@ -127,21 +133,5 @@ export class ImportKeys {
   async dropAll(key: KeyRecord): Promise<RowsChange> {
     const found = scanAll(this.#rows, importKeyTable, `${keyRowId(key, key.id)}/`);
     return joinChanges(await Array.fromAsync(found, importKeyTable.delete));
-  }
-
-  async #generate(key: KeyRecord, wrapping: Wrapping) {
-    const pending = this.#pendingByAccount.get(key.account) ?? 0;
-    if (pending >= MAX_PENDING)
-      throw throttled(
-        'You have exceeded the rate at which you may call KMS. Reduce the frequency of your calls.',
-      );
-    this.#pendingByAccount.set(key.account, pending + 1);
-    try {
-      return await this.#backend.createKey(key, wrapping);
-    } finally {
-      const left = (this.#pendingByAccount.get(key.account) ?? 1) - 1;
-      if (left === 0) this.#pendingByAccount.delete(key.account);
-      else this.#pendingByAccount.set(key.account, left);
-    }
   }
 }

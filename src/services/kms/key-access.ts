@@ -1,6 +1,6 @@
 /** What a key's policy is certain to allow. The operator's commands ask this before they change who has access. */
 import { rootArn } from '../../core/ids.ts';
-import { TimeSlice } from '../../core/time-slice.ts';
+import { yieldIfDue } from '../../core/time-slice.ts';
 import { entityCallers, permissionsOf, rootCallers, userOrRoleArn } from '../../platform/auth/caller-sets.ts';
 import { Directory } from '../../platform/auth/directory/directory.ts';
 import { CallerPermissions, compileStored, type Permissions } from '../../platform/auth/permissions.ts';
@@ -22,10 +22,10 @@ function alwaysAllows(key: KeyRecord) {
 export async function findKeyManager(key: KeyRecord, rows: Rows): Promise<string | undefined> {
   const allows = alwaysAllows(key);
   if (allows('kms:PutKeyPolicy')) return rootArn(key.account);
-  const [permissions, slice] = [new CallerPermissions(rows), new TimeSlice()];
+  const permissions = new CallerPermissions(rows);
   for (const kind of ['user', 'role'] as const)
     for await (const { value } of new Directory(rows).list(key.account, kind)) {
-      await slice.yieldIfDue();
+      await yieldIfDue();
       if (allows('kms:PutKeyPolicy', entityCallers(value), await permissionsOf(value, permissions)))
         return userOrRoleArn(value);
     }

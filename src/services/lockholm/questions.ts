@@ -18,15 +18,25 @@ export type CustodyApi = {
   readonly [N in CustodyOperation]: (input: CustodyInput<N>) => Promise<CustodyOutput<N>>;
 };
 
+type Answerer = <N extends CustodyOperation>(
+  account: AccountId,
+  name: N,
+  input: CustodyInput<N>,
+) => Promise<CustodyOutput<N>>;
+
 /** One account cannot take all places. */
 const PER_ACCOUNT = 2;
 const AT_ONCE = 8;
+const refusal = () =>
+  new ServiceError(
+    'ThrottlingException',
+    `An account may ask ${PER_ACCOUNT} custody questions at a time. Try again later.`,
+  );
 
 /** Admits the custody questions of tenants. */
 export class Questions {
-  readonly #custody = Promise.withResolvers<(account: AccountId) => Promise<CustodyApi>>();
-  readonly #queue = new FairQueue(AT_ONCE);
-  readonly #open = new Map<AccountId, number>();
+  readonly #custody = Promise.withResolvers<Answerer>();
+  readonly #queue = new FairQueue(AT_ONCE, { open: { max: PER_ACCOUNT, refusal } });
 
   /** The report reads all services, so the server supplies it after they have started. */
   readonly connect = this.#custody.resolve;
@@ -37,18 +47,7 @@ export class Questions {
     name: N,
     input: CustodyInput<N>,
   ): Promise<CustodyOutput<N>> {
-    const open = this.#open.get(account) ?? 0;
-    if (open >= PER_ACCOUNT)
-      throw new ServiceError(
-        'ThrottlingException',
-        `An account may ask ${PER_ACCOUNT} custody questions at a time. Try again later.`,
-      );
-    this.#open.set(account, open + 1);
-    try {
-      const custodyOf = await this.#custody.promise;
-      return await this.#queue.run(account, async () => (await custodyOf(account))[name](input));
-    } finally {
-      this.#open.set(account, (this.#open.get(account) ?? 1) - 1);
-    }
+    const answer = await this.#custody.promise;
+    return this.#queue.run(account, () => answer(account, name, input));
   }
 }

@@ -11,7 +11,7 @@ import * as operations from './operations/index.ts';
 import { resourceSources } from './sources.ts';
 import type { Tagging } from './tagging.ts';
 
-const SEARCHES_AT_ONCE = 2;
+const SEARCHES_AT_ONCE = 4;
 
 export const taggingService = defineService({
   name: 'tagging',
@@ -19,7 +19,7 @@ export const taggingService = defineService({
   model,
   start: (platform: Platform): Tagging => ({
     sources: resourceSources(platform),
-    searches: new FairQueue(SEARCHES_AT_ONCE),
+    searches: new FairQueue(SEARCHES_AT_ONCE, { slots: SEARCHES_AT_ONCE / 2 }),
     distinctTags: distinctTagsCache(),
   }),
   protocols: ['json', 'cbor'],

@@ -2,7 +2,7 @@
  * Serves the requests of one connection. Long requests are carried out in pieces, so that a connection holds little
  * memory and the event loop only briefly. Every change is durable before its reply, so FUA and flush add nothing.
  */
-import { TimeSlice } from '../../core/time-slice.ts';
+import { yieldIfDue } from '../../core/time-slice.ts';
 import { isDiskFull } from '../../platform/files/disk-space.ts';
 import type { Attachment } from '../attachments.ts';
 import { BLOCK_SIZE } from '../layout.ts';
@@ -41,7 +41,6 @@ export class Transmission {
   readonly #attachment: Attachment;
   readonly #extensions: Extensions;
   readonly #observer: Observer;
-  readonly #slice = new TimeSlice();
   #waiting = 0;
   #prefetchedBytes = 0;
   #unsyncedBytes = 0;
@@ -68,7 +67,7 @@ export class Transmission {
       const request = parseRequest(channel.take(requestHead));
       if (request.command === commands.disconnect) return channel.until(() => this.#waiting === 0);
       await this.#serve(request);
-      await this.#slice.yieldIfDue();
+      await yieldIfDue();
     }
   }
 
@@ -113,7 +112,7 @@ export class Transmission {
     this.#queued = queued;
     let head = readHead(request, this.#extensions);
     for (const piece of pieces(request, READ_PIECE)) {
-      await (this.#attachment.image.prefetch(piece.offset, piece.length) ?? this.#slice.yieldIfDue());
+      await (this.#attachment.image.prefetch(piece.offset, piece.length) ?? yieldIfDue());
       await channel.until(() => !channel.isBlocked);
       const error = this.#attempt(() => channel.send(this.#readPiece(head, piece)));
       if (error !== 0) {
@@ -164,9 +163,9 @@ export class Transmission {
     this.#replyWhenDurable(request, error);
   }
 
-  #pace(written: number): Promise<void> {
+  #pace(written: number): Promise<void> | undefined {
     this.#unsyncedBytes += written;
-    if (this.#unsyncedBytes < MAX_UNSYNCED_BYTES) return this.#slice.yieldIfDue();
+    if (this.#unsyncedBytes < MAX_UNSYNCED_BYTES) return yieldIfDue();
     this.#unsyncedBytes = 0;
     return this.#attachment.image.pool.commit();
   }

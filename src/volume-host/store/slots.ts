@@ -1,6 +1,6 @@
 /** The files that hold the blocks of a pool, and the number of maps that refer to each slot. */
 import { join } from 'node:path';
-import { TimeSlice } from '../../core/time-slice.ts';
+import { yieldIfDue } from '../../core/time-slice.ts';
 import { VolumeError } from '../errors.ts';
 import { BLOCK_SIZE } from '../layout.ts';
 import type { Disk, DiskFile } from './disk.ts';
@@ -107,13 +107,12 @@ export class Slots {
 
   /** Returns the space of those slots that are free to the file system. `slots` are in ascending order. */
   async punch(slots: Iterable<number>): Promise<void> {
-    const slice = new TimeSlice();
     let end = 0;
     for (const first of slots) {
       if (first < end || this.#references[first] !== 0) continue;
       for (end = first + 1; end % MAX_RUN !== 0 && this.#references[end] === 0; ) end += 1;
       this.#fileOf(first).punch(positionOf(first), (end - first) * BLOCK_SIZE);
-      await slice.yieldIfDue();
+      await yieldIfDue();
     }
   }
 

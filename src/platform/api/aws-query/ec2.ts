@@ -2,13 +2,16 @@
  * EC2's variant of the query protocol (Smithy, "AWS EC2 query protocol"). Members have names of their own on the wire,
  * lists are flat in requests, and responses and errors have other envelopes.
  */
+
 import type { Service } from '../../../core/call.ts';
 import { ServiceError } from '../../../core/errors.ts';
+import { assertDefined } from '../../../core/ids.ts';
+import { PAGE_BYTES } from '../../../core/paging.ts';
 import type { Authenticator } from '../../auth/authenticator.ts';
-import type { BufferedRoute, Protocol, Reply } from '../protocol.ts';
-import { writeXml, type XmlElement } from '../rest-xml/xml.ts';
+import type { BufferedRoute, Listing, Protocol, Reply } from '../protocol.ts';
+import { DECLARATION, writeElement, writeXml, type XmlElement } from '../rest-xml/xml.ts';
 import { serviceInSignature } from '../service-in-signature.ts';
-import { type BoundOperation, bindOperation } from '../services.ts';
+import { type BoundOperation, bindOperation, type Fields } from '../services.ts';
 import { compileForm } from './decode.ts';
 import { structureEncoder, XML_TYPE } from './encode.ts';
 import { describeError } from './error.ts';
@@ -17,6 +20,8 @@ import { formOf, missingAction } from './protocol.ts';
 
 /** In bytes. EC2's model bounds few members, so it cannot supply a limit. */
 const BODY_LIMIT = 256 * 1024;
+/** A stream that is not read holds its first page, the present one, and two that are buffered. */
+const PAGES_HELD = 4;
 
 /** The statuses and codes that differ from those of IAM (EC2 API reference, "Error codes"). */
 const codes: ReadonlyMap<string, readonly [number, string]> = new Map([
@@ -58,7 +63,28 @@ function routeOf(bound: BoundOperation, namespace: string): BufferedRoute {
   const { name, input, output } = bound.operation;
   const read = compileForm(input, 'ec2');
   const write = output === null ? () => ({ return: 'true' }) : structureEncoder(output, 'ec2');
+  const encode = (value: unknown): Reply => {
+    const members = write(value) as XmlElement;
+    return {
+      status: 200,
+      contentType: XML_TYPE,
+      body: ({ requestId }) => writeXml(`${name}Response`, { requestId, ...members }, namespace),
+    };
+  };
+  const encodeListing = (first: unknown, listing: Listing): Reply => {
+    if ((first as Fields).NextToken === undefined || listing.input.MaxResults !== undefined)
+      return encode(first);
+    const chunks = allPages(`${name}Response`, namespace, write as WritePage, first as Fields, listing);
+    const stream = {
+      length: undefined,
+      heldBytes: PAGES_HELD * PAGE_BYTES,
+      chunks,
+      close: async () => undefined,
+    };
+    return { status: 200, contentType: XML_TYPE, body: '', stream };
+  };
   return {
+    ...(output?.members.NextToken && { encodeListing }),
     bound,
     streamed: false,
     bodyLimit: BODY_LIMIT,
@@ -68,15 +94,31 @@ function routeOf(bound: BoundOperation, namespace: string): BufferedRoute {
       if (missing === undefined) return fields;
       throw new ServiceError('MissingParameter', `The request must contain the parameter ${missing}`);
     },
-    encode(value) {
-      const members = write(value) as XmlElement;
-      return {
-        status: 200,
-        contentType: XML_TYPE,
-        body: ({ requestId }) => writeXml(`${name}Response`, { requestId, ...members }, namespace),
-      };
-    },
+    encode,
   };
+}
+
+type WritePage = (page: Fields) => Readonly<Record<string, XmlElement>>;
+
+/**
+ * Yields one document with the items of all pages. Without MaxResults, EC2 returns everything and clients do not look
+ * for a token. Each page is read when the client has taken those before it. A page has a token and one list.
+ */
+async function* allPages(root: string, namespace: string, write: WritePage, first: Fields, listing: Listing) {
+  const { requestId, input, nextPage } = listing;
+  let head: string | undefined =
+    `${DECLARATION}<${root} xmlns="${namespace}">${writeElement('requestId', requestId)}`;
+  for (
+    let { NextToken, ...page } = first;
+    ;
+    { NextToken, ...page } = (await nextPage({ ...input, NextToken })) as Fields
+  ) {
+    const [list, { item = [] }] = assertDefined(Object.entries(write(page))[0], 'list');
+    const end = NextToken === undefined ? `</${list}></${root}>` : '';
+    yield [Buffer.from(`${head === undefined ? '' : `${head}<${list}>`}${writeElement('item', item)}${end}`)];
+    if (NextToken === undefined) return;
+    head = undefined;
+  }
 }
 
 function errorReply(error: ServiceError): Reply {

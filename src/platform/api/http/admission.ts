@@ -13,6 +13,8 @@ export type AdmissionLimits = Pick<
 
 /** Half of all connections is reserved for clients that have authenticated. */
 const UNAUTHENTICATED_SHARE = 0.5;
+/** Further connections of one party are closed after each response. */
+const PARTY_SHARE = 0.75;
 
 /** Enforces the total and per-address connection limits. If `connections` is 0, it admits every connection. */
 export class Admission {
@@ -28,6 +30,7 @@ export class Admission {
     this.#limit = new ConnectionLimit({
       total: connections,
       unauthenticated: Math.ceil(connections * UNAUTHENTICATED_SHARE),
+      perParty: Math.ceil(connections * PARTY_SHARE),
       perSource: connectionsPerAddress,
     });
   }
@@ -54,8 +57,8 @@ export class Admission {
   }
 
   /** Marks a connection whose client has sent a request with a valid signature. */
-  authenticate(socket: Socket): void {
-    this.#limit?.authenticate(this.#underTls.get(socket) ?? socket);
+  authenticate(socket: Socket, party: string): void {
+    this.#limit?.authenticate(this.#underTls.get(socket) ?? socket, party);
   }
 
   /** Whether the connection is kept open for another request. */

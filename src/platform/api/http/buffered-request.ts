@@ -22,5 +22,6 @@ export const bufferedRequest = (
   protocol,
   route,
   payloadHash: route.payloadHash?.(head, body) ?? hash('sha256', body, 'hex'),
+  bodyBytes: body.length,
   read: () => route.decode(head, body),
 });

@@ -55,7 +55,7 @@ import type { RawConnection } from './raw-connection.ts';
 import { RawConnections } from './raw-connections.ts';
 import type { RawRequest } from './raw-request.ts';
 import { BodyMemory, discardRest, readBody } from './read-body.ts';
-import { sendStream } from './send-stream.ts';
+import { releaseWhenSent, sendStream } from './send-stream.ts';
 
 export type { ListenerLimits, ListenerOptions };
 
@@ -186,7 +186,7 @@ export class HttpListener {
     const { protocol, route } = found;
     if (body.length > route.bodyLimit) return false;
     const named = routeTo(route, body);
-    if (named instanceof ServiceError || named.opening !== undefined) return false;
+    if (named instanceof ServiceError || named.opening || named.encodeListing) return false;
     const to = { head, requestId: randomUUID() };
     const { socket } = connection;
     this.#dispatch(bufferedRequest(to, protocol, named, body), socket, (reply) => {
@@ -317,12 +317,13 @@ export class HttpListener {
   #dispatch(request: Request, socket: Socket, write: (reply: Reply) => void): void {
     const { log, pipeline } = this.#options;
     const { head, protocol, requestId, route } = request;
-    const authenticated = (): void => this.#admission.authenticate(socket);
+    const authenticated = (party: string): void => this.#admission.authenticate(socket, party);
     const answer = (reply: Reply): void => {
+      const counted = releaseWhenSent(reply, socket);
       try {
-        write(reply);
+        write(counted);
       } catch (error) {
-        void reply.stream?.close();
+        void counted.stream?.close();
         log.error('an answer could not be written', { requestId, error });
         write(protocol.errorReply(toServiceError(error, route.bound.faults)));
       }

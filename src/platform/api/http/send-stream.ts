@@ -1,6 +1,8 @@
 /** Streams a binary response body with backpressure. */
+import type { EventEmitter } from 'node:events';
 import type { ServerResponse } from 'node:http';
-import type { ReplyStream } from '../protocol.ts';
+import type { Socket } from 'node:net';
+import type { Reply, ReplyStream } from '../protocol.ts';
 
 /**
  * Sends the body and closes `stream`. The response head MUST already be written. If the stream fails, this destroys the
@@ -24,6 +26,21 @@ export async function sendStream(
   } finally {
     await stream.close();
   }
+}
+
+/** Returns the reply, which the caller MUST write at once. Its `release` is called when it has left this process. */
+export function releaseWhenSent(reply: Reply, socket: Socket): Reply {
+  const { stream, release } = reply;
+  if (release === undefined) return reply;
+  if (stream !== undefined)
+    return { ...reply, stream: { ...stream, close: () => stream.close().finally(release) } };
+  setImmediate(() => {
+    if (socket.writableNeedDrain) void until(socket, 'drain').then(release);
+    else if (socket.writableEnded && !socket.writableFinished && !socket.destroyed)
+      void until(socket, 'finish').then(release);
+    else release();
+  });
+  return reply;
 }
 
 /** Sending waits for the client once this many batches are buffered. */
@@ -57,7 +74,7 @@ function writeTogether(
 }
 
 /** Resolves at the event, or when the client has disconnected. */
-const until = (response: ServerResponse, event: 'drain' | 'finish'): Promise<void> =>
+const until = (response: EventEmitter, event: 'drain' | 'finish'): Promise<void> =>
   new Promise((resolve) => {
     const done = (): void => {
       response.off(event, done).off('close', done);

@@ -1,6 +1,6 @@
 /** The body encodings that S3 accepts, selected by `x-amz-content-sha256` ("Authenticating requests"). */
 import type { HttpHead } from '../../../core/http-head.ts';
-import { TimeSlice } from '../../../core/time-slice.ts';
+import { yieldIfDue } from '../../../core/time-slice.ts';
 import type { Authenticated } from '../../auth/authenticator.ts';
 import { chunkVerifier, SIGNED_CHUNKS } from '../../auth/sigv4/chunk-signatures.ts';
 import { isPresigned } from '../../auth/sigv4/presigned.ts';
@@ -153,12 +153,11 @@ class ChunkedPayload implements Payload {
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Buffer> {
     const decoder = new ChunkedDecoder(this.#form());
-    const slice = new TimeSlice();
     let [size, pieces] = [0, 0];
     for await (const bytes of this.#source) {
       for (const data of decoder.push(bytes)) {
         // One read from the socket can hold 10,000 chunks of one byte.
-        if (++pieces % 64 === 0) await slice.yieldIfDue();
+        if (++pieces % 64 === 0) await yieldIfDue();
         size += data.length;
         if (size > this.length) throw incompleteBody(DECODED_LENGTH);
         yield data;

@@ -1,8 +1,8 @@
 /** Reads and writes XML 1.0 (fifth edition) bodies, preserving text content exactly. */
 import { SaxesParser } from 'saxes';
-import { TaskQueue } from '../../../core/task-queue.ts';
-import { TimeSlice } from '../../../core/time-slice.ts';
-import { tooManyBodies } from '../errors.ts';
+import { FairQueue } from '../../../core/fair-queue.ts';
+import { currentParty } from '../../../core/party.ts';
+import { yieldIfDue } from '../../../core/time-slice.ts';
 import { RestXmlError } from './error.ts';
 
 export const XML_TYPE = 'application/xml';
@@ -25,12 +25,13 @@ export interface XmlElement {
 /** Returns a document with its XML declaration. Values are escaped but names are not, so names MUST be trusted. */
 export function writeXml(root: string, members: XmlElement, namespace?: string): string {
   const content = namespace === undefined ? members : { [`${ATTRIBUTE}xmlns`]: namespace, ...members };
-  return DECLARATION + write(root, content);
+  return DECLARATION + writeElement(root, content);
 }
 
-function write(name: string, value: XmlValue): string {
+/** Returns an element or, for a list, one for each of its values. `name` MUST be trusted. */
+export function writeElement(name: string, value: XmlValue): string {
   if (typeof value === 'string') return enclose(name, '', escapeText(value));
-  if (isList(value)) return value.map((each) => write(name, each)).join('');
+  if (isList(value)) return value.map((each) => writeElement(name, each)).join('');
   let attributes = '';
   let content = '';
   for (const member of Object.keys(value)) {
@@ -39,10 +40,10 @@ function write(name: string, value: XmlValue): string {
     if (member === TEXT) content += escapeText(inner as string);
     else if (member === ELEMENTS)
       for (const each of inner as readonly XmlElement[])
-        for (const own of Object.keys(each)) content += write(own, each[own] ?? '');
+        for (const own of Object.keys(each)) content += writeElement(own, each[own] ?? '');
     else if (member.startsWith(ATTRIBUTE))
       attributes += ` ${member.slice(ATTRIBUTE.length)}="${escapeText(inner as string)}"`;
-    else content += write(member, inner);
+    else content += writeElement(member, inner);
   }
   return enclose(name, attributes, content);
 }
@@ -184,31 +185,22 @@ export function parseXml(body: Buffer, root: string): XmlNode {
   }
 }
 
-/** Long documents are parsed one at a time, because a tree takes many times the memory of its text. */
-const longDocuments = new TaskQueue();
-const MAX_QUEUED_BYTES = 64 * 1024 ** 2;
-let queuedBytes = 0;
+/** Each party parses one long document at a time, because a tree takes many times the memory of its text. */
+const longDocuments = new FairQueue(2, { slots: 1 });
 
-/** Like `parseXml`, but yields to the event loop. Rejects with ThrottlingException if too many documents are queued. */
-export async function parseLongXml(body: Buffer, root: string): Promise<XmlNode> {
+/** Like `parseXml`, but yields to the event loop. */
+export function parseLongXml(body: Buffer, root: string): Promise<XmlNode> {
   if (body.length <= MAX_SHORT_XML) return parseInSlices(body, root);
-  if (queuedBytes + body.length > MAX_QUEUED_BYTES) throw tooManyBodies();
-  queuedBytes += body.length;
-  try {
-    return await longDocuments.run(() => parseInSlices(body, root));
-  } finally {
-    queuedBytes -= body.length;
-  }
+  return longDocuments.run(currentParty(), () => parseInSlices(body, root));
 }
 
 async function parseInSlices(body: Buffer, root: string): Promise<XmlNode> {
-  const slice = new TimeSlice();
   try {
     const parser = createParser(root, MAX_ELEMENTS.long);
     const text = utf8.decode(body);
     for (let at = 0; at < text.length; at += CHUNK_CHARACTERS) {
       parser.write(text.slice(at, at + CHUNK_CHARACTERS));
-      await slice.yieldIfDue();
+      await yieldIfDue();
     }
     return parser.finish();
   } catch {

@@ -32,7 +32,9 @@ export function pageOf<T>(
   const last = NextToken === undefined ? undefined : parseToken(listing, NextToken);
   const from = last === undefined ? 0 : startAfter(items.map(keyOf), last);
   const limit = Math.min(MaxResults ?? max, max);
-  const page = takePage(items.slice(from), limit, (end) => makePageToken(listing, keyOf(end), from + limit));
+  const page = takePage(items.slice(from), limit, (end, count) =>
+    makePageToken(listing, keyOf(end), from + count),
+  );
   return { items: page.items, next: page.next === undefined ? {} : { NextToken: page.next } };
 }
 

@@ -1,6 +1,6 @@
 /** Filters and pages for the Describe operations (EC2 user guide, "List and filter using the CLI and API"). */
 import { ServiceError } from '../../../core/errors.ts';
-import { makePageToken, parsePageToken } from '../../../core/paging.ts';
+import { makePageToken, PageItems, parsePageToken } from '../../../core/paging.ts';
 import type { Filter, Tag } from '../../../core/shapes/ec2.ts';
 import { compileWildcards, matches, VALUE_STEPS } from '../../../platform/auth/policy/pattern.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
@@ -12,6 +12,8 @@ import { type VolumeRecord, volumeTable } from '../tables.ts';
 
 /** A call looks at this many rows at most, so a page can be empty although more follow. */
 export const MAX_ROWS = 1000;
+/** Rows are read this many at a time, because one with many tags has tens of kilobytes. */
+const BATCH = 32;
 const MAX_FILTER_VALUES = 200;
 
 type Value = string | number | boolean | undefined;
@@ -57,7 +59,7 @@ export function compileFilters<Item>(
 interface Source<Row> {
   /** The ids that the request names. `get` throws if one does not exist. */
   readonly named?: { readonly ids: readonly string[] | undefined; get(id: string): Promise<Row> };
-  /** Returns the rows after an id, in any order: at least the first MAX_ROWS. */
+  /** Returns the rows after an id, in any order: at least the first BATCH. */
   scan(after: string): Promise<readonly Row[]>;
 }
 
@@ -67,7 +69,10 @@ interface PageRequest {
   readonly NextToken?: string | undefined;
 }
 
-/** Returns a page of the items that the rows yield. A token has the last complete row, and an offset into the next. */
+/**
+ * Returns a page of the items that the rows yield. A token has the last complete row, and an offset into the next. If
+ * the request has no MaxResults, the protocol follows the tokens itself (platform/api/aws-query/ec2.ts).
+ */
 export async function listPage<Row extends { readonly id: string }, Item>(
   request: PageRequest,
   call: ServiceCall,
@@ -79,22 +84,26 @@ export async function listPage<Row extends { readonly id: string }, Item>(
   const limit = Math.min(request.MaxResults ?? MAX_ROWS, MAX_ROWS);
   if (limit < 5) throw invalidValue('MaxResults must be at least 5.');
   let [after, offset] = positionOf(call.operation, request.NextToken);
-  const named = await namedRows(source, request);
-  const rows =
-    named ?? (await source.scan(after)).toSorted((a, b) => (a.id < b.id ? -1 : 1)).slice(0, MAX_ROWS);
-  const items: Item[] = [];
-  for (const row of rows) {
+  const page = new PageItems<Item>(limit);
+  const { items } = page;
+  let count = 0;
+  for await (const row of namedRows(source, request, after) ?? scannedRows(source, after)) {
+    if (++count > MAX_ROWS) return { items, NextToken: makePageToken(call.operation, after, 0) };
     await call.budget.nextItem();
-    for (const [i, item] of itemsOf(row).entries()) {
-      if (i < offset || !isMatch(item)) continue;
-      if (items.length === limit) return { items, NextToken: makePageToken(call.operation, after, i) };
-      items.push(item);
-    }
+    for (const [i, item] of itemsOf(row).entries())
+      if (i >= offset && isMatch(item) && !page.add(item))
+        return { items, NextToken: makePageToken(call.operation, after, i) };
     [after, offset] = [row.id, 0];
   }
-  return named || rows.length < MAX_ROWS
-    ? { items }
-    : { items, NextToken: makePageToken(call.operation, after, 0) };
+  return { items };
+}
+
+async function* scannedRows<Row extends { readonly id: string }>({ scan }: Source<Row>, from: string) {
+  for (let after: string | undefined = from; after !== undefined; ) {
+    const rows: Row[] = (await scan(after)).toSorted((a, b) => (a.id < b.id ? -1 : 1)).slice(0, BATCH);
+    yield* rows;
+    after = rows.at(-1)?.id;
+  }
 }
 
 function positionOf(listing: string, token: string | undefined): readonly [after: string, offset: number] {
@@ -104,11 +113,16 @@ function positionOf(listing: string, token: string | undefined): readonly [after
   throw new ServiceError('InvalidPaginationToken', 'The pagination token is not valid.');
 }
 
-function namedRows<Row>({ named }: Source<Row>, { MaxResults }: PageRequest): Promise<Row[]> | undefined {
+function namedRows<Row>({ named }: Source<Row>, { MaxResults, NextToken }: PageRequest, after: string) {
   if (!named?.ids?.length) return undefined;
   if (MaxResults !== undefined)
     throw invalidCombination('The parameter MaxResults cannot be used with a list of ids.');
-  return Array.fromAsync(distinctIds(named.ids), (id) => named.get(id));
+  const ids = [...distinctIds(named.ids)];
+  return (async function* () {
+    // A wrong id must fail the call before its first page is sent.
+    if (!NextToken) for (const id of ids) await named.get(id);
+    for (const id of ids.slice(after === '' ? 0 : ids.indexOf(after) + 1)) yield await named.get(id);
+  })();
 }
 
 export function distinctIds(ids: readonly string[], max = MAX_ROWS): ReadonlySet<string> {
@@ -117,7 +131,7 @@ export function distinctIds(ids: readonly string[], max = MAX_ROWS): ReadonlySet
 }
 
 export const scanAfter = <Row>(rows: Rows, table: Table<Row>, call: ServiceCall, after: string) =>
-  rows.scan(table, rowId(call, ''), { limit: MAX_ROWS, after: rowId(call, after) });
+  rows.scan(table, rowId(call, ''), { limit: BATCH, after: rowId(call, after) });
 
 export const volumeSource = (
   rows: Rows,

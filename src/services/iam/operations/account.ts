@@ -18,7 +18,7 @@ import {
 } from '../entity-responses.ts';
 import type { Iam } from '../iam.ts';
 import { operation } from '../operation.ts';
-import { pageOfList } from '../paging.ts';
+import { pageOf } from '../paging.ts';
 import { wholeAccount } from '../resolvers.ts';
 import { limits } from '../rules.ts';
 import { keysOf } from './access-keys.ts';
@@ -204,14 +204,20 @@ export const getAccountAuthorizationDetails = operation('GetAccountAuthorization
   async run(input, { account }, _found, iam) {
     const all = await Array.fromAsync(details(iam, account));
     const wanted = all.filter(([kind]) => input.Filter === undefined || input.Filter.includes(kind));
-    const { items, ...page } = await pageOfList(input, wanted, ([kind, name]) => `${kind}/${name}`);
-    const showAll = (kind: Detail[0]) =>
-      Promise.all(items.filter(([each]) => each === kind).map(([, , show]) => show()));
+    const sorted = wanted
+      .map(([kind, name, show]) => ({ key: `${kind}/${name}`, kind, show }))
+      .sort((a, b) => (a.key < b.key ? -1 : 1));
+    // The page ends by the size of what is shown, which can be hundreds of kilobytes for one role.
+    async function* shownAfter(after = '') {
+      for (const { key, kind, show } of sorted) if (key > after) yield { key, kind, shown: await show() };
+    }
+    const { items, ...page } = await pageOf(input, shownAfter, ({ key }) => key);
+    const showAll = (kind: Detail[0]) => items.filter((item) => item.kind === kind).map(({ shown }) => shown);
     return {
-      GroupDetailList: await showAll('Group'),
-      RoleDetailList: await showAll('Role'),
-      UserDetailList: await showAll('User'),
-      Policies: [...(await showAll('AWSManagedPolicy')), ...(await showAll('LocalManagedPolicy'))],
+      GroupDetailList: showAll('Group'),
+      RoleDetailList: showAll('Role'),
+      UserDetailList: showAll('User'),
+      Policies: [...showAll('AWSManagedPolicy'), ...showAll('LocalManagedPolicy')],
       ...page,
     };
   },

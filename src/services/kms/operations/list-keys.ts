@@ -15,9 +15,9 @@ export const listKeys = onAccount('ListKeys', {
       listingIn(call, 'keys'),
       input,
       { default: 100, max: 1000 },
-      (after, limit) => kms.keys.list(call, after, limit),
-      ({ value }) => value.id,
+      async (after, limit) => (await kms.keys.list(call, after, limit)).map(({ value }) => value.id),
+      (id) => id,
     );
-    return { Keys: items.map(({ value: { id } }) => ({ KeyId: id, KeyArn: keyArn(call, id) })), ...rest };
+    return { Keys: items.map((id) => ({ KeyId: id, KeyArn: keyArn(call, id) })), ...rest };
   },
 });

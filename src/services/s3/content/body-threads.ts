@@ -2,9 +2,12 @@
  * Writes large bodies on worker threads. MD5, checksums and AES are slower than the network, so a single thread would
  * limit all uploads to the speed of one processor core.
  */
+
 import { availableParallelism } from 'node:os';
 import { Worker } from 'node:worker_threads';
+import { FairQueue } from '../../../core/fair-queue.ts';
 import { assertDefined } from '../../../core/ids.ts';
+import { currentParty } from '../../../core/party.ts';
 import { programFile } from '../../../core/program-file.ts';
 import { PendingCalls } from '../../../wire/pending-calls.ts';
 import { release } from '../envelope/release.ts';
@@ -16,6 +19,8 @@ import { FileSink } from './file-bytes.ts';
 /** A body reaches its thread through a ring of slots in shared memory. */
 const SLOTS = 4;
 const SLOT_SIZE = 256 * 1024;
+/** A thread is sent this many full slots at a time, and one party half of them. The others wait for their turn. */
+const WRITES_AT_ONCE = 16 * SLOTS;
 /** Each thread takes several MiB of memory. */
 const THREADS_MAX = 8;
 /** Bodies of at least this many bytes are written on a worker thread. */
@@ -83,6 +88,7 @@ export class BodyThreads {
 }
 
 class BodyThread {
+  readonly writes = new FairQueue(WRITES_AT_ONCE, { slots: WRITES_AT_ONCE / 2 });
   readonly #worker: Worker;
   readonly #calls = new PendingCalls<BodyReply>();
   /** The ids of the open bodies. */
@@ -175,7 +181,7 @@ class ThreadBodyWriter implements BodyWriter {
   }
 
   async digests(): Promise<BodyDigests> {
-    this.#flush();
+    void this.#flush();
     const { digests } = await this.#thread.call({ do: 'digests', id: this.#id });
     return digests as BodyDigests;
   }
@@ -211,23 +217,26 @@ class ThreadBodyWriter implements BodyWriter {
   async #flushAndWrite(rest: Buffer): Promise<void> {
     let left = rest;
     do {
-      this.#flush();
+      const leave = await this.#thread.writes.enter(currentParty());
+      this.#flush().then(leave, leave);
       await this.#slots[this.#slot];
       left = left.subarray(this.#copy(left));
     } while (this.#size === SLOT_SIZE);
   }
 
   /** Sends the current slot to the thread and advances. The caller MUST await the next slot before filling it. */
-  #flush(): void {
-    if (this.#size === 0) return;
-    this.#slots[this.#slot] = this.#send({
+  #flush(): Promise<unknown> {
+    if (this.#size === 0) return Promise.resolve();
+    const written = this.#send({
       do: 'write',
       start: this.#slot * SLOT_SIZE,
       size: this.#size,
       id: this.#id,
     });
+    this.#slots[this.#slot] = written;
     this.#slot = (this.#slot + 1) % SLOTS;
     this.#size = 0;
+    return written;
   }
 
   /** If the request fails, the caller that awaits the reply gets the error, and so does every later call. */

@@ -1,7 +1,9 @@
 /**
  * Memory for reading sealed files. Large buffers are fast, but a client that stops reading holds on to them. So once
- * the downloads of this process exceed a budget, further ones read a single chunk at a time.
+ * the downloads of this process exceed a budget, the parties that are over their share read a single chunk at a time.
  */
+import { MemoryShares } from '../../../core/memory-shares.ts';
+import { currentParty } from '../../../core/party.ts';
 import { HEADER_SIZE, MANIFEST_MAX, SEALED_CHUNK_SIZE } from './layout.ts';
 import { release } from './release.ts';
 
@@ -17,21 +19,17 @@ const MAX_IDLE_BUFFERS = 16;
  * safe because their content is authenticated before use.
  */
 const idle: Buffer[] = [];
-let downloadBytes = 0;
+const downloads = new MemoryShares(BUDGET_BYTES);
 
 /** Counts a download of `length` bytes against the budget, until the result is disposed of. */
 export function countDownload(length: number): DisposableStack {
-  const bytes = Math.min(length, DOWNLOAD_BYTES);
   const counted = new DisposableStack();
-  downloadBytes += bytes;
-  counted.defer(() => {
-    downloadBytes -= bytes;
-  });
+  counted.defer(downloads.hold(currentParty(), Math.min(length, DOWNLOAD_BYTES)));
   return counted;
 }
 
 /** Returns the number of chunks that a new reader may read at once. */
-export const batchSize = (): number => (downloadBytes > BUDGET_BYTES ? 1 : FULL_BATCH);
+export const batchSize = (): number => (downloads.isOverShare(currentParty()) ? 1 : FULL_BATCH);
 
 /** One extra byte reveals a manifest that is too long. */
 const bufferSize = (chunks: number): number => HEADER_SIZE + chunks * SEALED_CHUNK_SIZE + MANIFEST_MAX + 1;

@@ -1,5 +1,5 @@
 import { assertDefined } from '../../../core/ids.ts';
-import { TimeSlice } from '../../../core/time-slice.ts';
+import { yieldIfDue } from '../../../core/time-slice.ts';
 import { malformedXml, parseLongXml, type XmlNode } from '../../../platform/api/rest-xml/xml.ts';
 import { retryConflicts } from '../../../platform/database/conflict.ts';
 import { algorithms } from '../content/digests.ts';
@@ -158,11 +158,10 @@ const PART = ['PartNumber', 'ETag', ...checksumElements.map(([, element]) => ele
 async function parseParts(body: Buffer): Promise<readonly NamedPart[]> {
   if (body.length === 0) throw invalidRequest('You must specify at least one part');
   const document = await parseLongXml(body, 'CompleteMultipartUpload');
-  const slice = new TimeSlice();
   const parts: NamedPart[] = [];
   for (const part of document.only('Part').all('Part')) {
     parts.push(parsePart(part));
-    await slice.yieldIfDue();
+    await yieldIfDue();
   }
   if (parts.length === 0 || parts.length > PARTS_MAX) throw malformedXml();
   if (parts.some(({ number }, i) => number <= (parts[i - 1]?.number ?? 0))) throw invalidPartOrder();

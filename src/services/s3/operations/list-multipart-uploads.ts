@@ -1,5 +1,5 @@
 import { assertDefined } from '../../../core/ids.ts';
-import { TimeSlice } from '../../../core/time-slice.ts';
+import { yieldIfDue } from '../../../core/time-slice.ts';
 import type { XmlElement } from '../../../platform/api/rest-xml/xml.ts';
 import { checksumKindXml } from '../model/checks.ts';
 import { commonPrefix, LAST, listRows } from '../model/listing.ts';
@@ -41,9 +41,8 @@ export const listMultipartUploads = operation<Input>('ListMultipartUploads', {
     const Upload: XmlElement[] = [];
     const CommonPrefixes: XmlElement[] = [];
     const owner = { ID: value.account };
-    const slice = new TimeSlice();
     for (const { key: name, row } of entries) {
-      await slice.yieldIfDue();
+      await yieldIfDue();
       if (row === undefined) {
         CommonPrefixes.push({ Prefix: encode(name) });
         continue;

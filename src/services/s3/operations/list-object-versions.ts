@@ -1,5 +1,5 @@
 import { assertDefined } from '../../../core/ids.ts';
-import { TimeSlice } from '../../../core/time-slice.ts';
+import { yieldIfDue } from '../../../core/time-slice.ts';
 import type { XmlElement } from '../../../platform/api/rest-xml/xml.ts';
 import { invalidArgument } from '../errors.ts';
 import { checksumKindXml } from '../model/checks.ts';
@@ -68,9 +68,8 @@ export const listObjectVersions = operation<Input>('ListObjectVersions', {
     const { entries, truncated } = await list(input, bucket, s3);
     const versions: XmlElement[] = [];
     const CommonPrefixes: XmlElement[] = [];
-    const slice = new TimeSlice();
     for (const entry of entries) {
-      await slice.yieldIfDue();
+      await yieldIfDue();
       if (typeof entry === 'string') {
         CommonPrefixes.push({ Prefix: encode(entry) });
         continue;

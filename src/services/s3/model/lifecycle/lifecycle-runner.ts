@@ -5,7 +5,7 @@
 
 import { type Clock, DAY_MS } from '../../../../core/clock.ts';
 import { repeat } from '../../../../core/repeat.ts';
-import { TimeSlice } from '../../../../core/time-slice.ts';
+import { yieldIfDue } from '../../../../core/time-slice.ts';
 import { isConflict, retryConflicts } from '../../../../platform/database/conflict.ts';
 import type { RowsChange, Stored } from '../../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../../platform/database/scan-all.ts';
@@ -108,7 +108,6 @@ class BucketRun {
   readonly #bucket: StoredBucket;
   readonly #rules: readonly LifecycleRule[];
   readonly #now: number;
-  readonly #slice = new TimeSlice();
   #due: Due[] = [];
 
   constructor(parts: LifecycleParts, bucket: StoredBucket, rules: readonly LifecycleRule[], now: number) {
@@ -230,7 +229,7 @@ class BucketRun {
   async *#scan<T>(table: Table<T>, prefix: string): AsyncGenerator<Stored<T>> {
     const { rows, reclaimer } = this.#parts.s3;
     for await (const row of scanAll(rows, table, prefix)) {
-      await this.#slice.yieldIfDue();
+      await yieldIfDue();
       reclaimer.checkOpen();
       yield row;
     }

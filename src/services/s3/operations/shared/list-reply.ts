@@ -1,5 +1,5 @@
 /** Parameters and response elements that the listing operations share. */
-import { TimeSlice } from '../../../../core/time-slice.ts';
+import { yieldIfDue } from '../../../../core/time-slice.ts';
 import type { XmlElement } from '../../../../platform/api/rest-xml/xml.ts';
 import { invalidArgument } from '../../errors.ts';
 import { checksumKindXml } from '../../model/checks.ts';
@@ -63,9 +63,8 @@ export async function listReply(
   const encode = encoderOf(encoding);
   const Contents: XmlElement[] = [];
   const CommonPrefixes: XmlElement[] = [];
-  const slice = new TimeSlice();
   for (const { key, row } of entries) {
-    await slice.yieldIfDue();
+    await yieldIfDue();
     if (row === undefined) {
       CommonPrefixes.push({ Prefix: encode(key) });
       continue;

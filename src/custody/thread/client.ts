@@ -1,0 +1,138 @@
+/**
+ * Answers custody questions on a thread of their own (docs/decisions/taking-turns.md). An evaluation can take a second
+ * and cannot be interrupted. The thread has no state of the server: it asks the front for each row and fact.
+ */
+import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads';
+import { messageOf, ServiceError } from '../../core/errors.ts';
+import type { AccountId } from '../../core/ids.ts';
+import { LruCache, MIB, smallValue } from '../../core/lru-cache.ts';
+import { asParty, currentParty, SERVER } from '../../core/party.ts';
+import { programFile } from '../../core/program-file.ts';
+import { yieldIfDue } from '../../core/time-slice.ts';
+import { TlogError } from '../../core/tlog/merkle.ts';
+import { PendingCalls } from '../../wire/pending-calls.ts';
+import {
+  type Calls,
+  callsOf,
+  type Failure,
+  type FromThread,
+  type FrontCall,
+  type FrontSources,
+  type Operations,
+  type Outcome,
+  type ThreadOptions,
+  type ToThread,
+} from './messages.ts';
+
+/** The thread ends, and frees its memory, after this long without a question. */
+const IDLE_MS = 15 * 60_000;
+
+interface Running extends Pick<ThreadOptions, 'signal'> {
+  readonly worker: Worker;
+  readonly blockingPort: MessagePort;
+}
+
+export class CustodyThread {
+  readonly #sources: FrontSources;
+  readonly #calls: Calls;
+  readonly #questions = new PendingCalls<unknown>();
+  /** The errors of the sources, so that a question fails with the original one. */
+  readonly #errors = new LruCache<unknown>({ bytes: MIB, entries: 1000, sizeOf: smallValue });
+  #running: Running | undefined;
+  #idle: NodeJS.Timeout | undefined;
+
+  constructor(sources: FrontSources) {
+    this.#sources = sources;
+    this.#calls = callsOf(sources);
+  }
+
+  /** Answers from the view of `account`, or from the operator's if it is undefined. Starts the thread if necessary. */
+  async answer<N extends keyof Operations>(
+    account: AccountId | undefined,
+    name: N,
+    input: Parameters<Operations[N]>[0],
+  ): Promise<Awaited<ReturnType<Operations[N]>>> {
+    clearTimeout(this.#idle);
+    this.#running ??= asParty(SERVER, () => this.#start());
+    const running = this.#running;
+    const question = { is: 'question', party: currentParty(), account, name, input } as const;
+    try {
+      const output = await this.#questions.start((id) => this.#send(running.worker, { ...question, id }));
+      return output as Awaited<ReturnType<Operations[N]>>;
+    } finally {
+      clearTimeout(this.#idle);
+      if (this.#questions.size === 0) this.#idle = setTimeout(() => this.#end(running), IDLE_MS).unref();
+    }
+  }
+
+  #start(): Running {
+    const { all, clusters } = this.#sources;
+    const { port1, port2 } = new MessageChannel();
+    const signal = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+    const { otherMachine, moreMachines } = clusters;
+    const workerData: ThreadOptions = {
+      isNode: all.isNode,
+      otherMachine,
+      moreMachines,
+      blockingPort: port2,
+      signal,
+    };
+    const options = { workerData, transferList: [port2], execArgv: [], env: {}, name: 'custody' };
+    const worker = new Worker(programFile('custody/thread/worker'), options);
+    const running = { worker, blockingPort: port1, signal };
+    worker.on('message', (message: FromThread) => {
+      if (message.is === 'outcome') this.#settle(message);
+      else void asParty(message.party, () => this.#serve(message, running));
+    });
+    worker.on('error', (error: Error) => this.#end(running, error));
+    worker.on('exit', () => this.#end(running));
+    worker.unref();
+    return running;
+  }
+
+  #end(running: Running, error = new Error('the thread that answers custody questions ended')): void {
+    if (this.#running !== running) return;
+    this.#running = undefined;
+    this.#questions.rejectAll(() => error);
+    running.blockingPort.close();
+    void running.worker.terminate();
+  }
+
+  #send(
+    to: Worker | MessagePort,
+    message: Omit<Extract<ToThread, { is: 'question' }>, 'now'> | Outcome,
+  ): void {
+    to.postMessage({ ...message, now: this.#sources.all.now() } satisfies ToThread, []);
+  }
+
+  async #serve({ is, id, name, args }: FrontCall, { worker, blockingPort, signal }: Running): Promise<void> {
+    const to = is === 'call' ? worker : blockingPort;
+    try {
+      // A blocked thread answers no party, so it does not wait for the turn of one.
+      if (is === 'call') await yieldIfDue();
+      const value = await Reflect.apply(this.#calls[name], undefined, args);
+      if (is === 'call') await yieldIfDue();
+      this.#send(to, { is: 'outcome', id, value });
+    } catch (error) {
+      this.#errors.set(String(id), error);
+      const tlog = error instanceof TlogError ? error.code : undefined;
+      this.#send(to, { is: 'outcome', id, failure: { of: 'front', id, message: messageOf(error), tlog } });
+    }
+    if (is === 'call') return;
+    Atomics.store(signal, 0, 1);
+    Atomics.notify(signal, 0);
+  }
+
+  #settle({ id, value, failure }: Outcome): void {
+    const question = this.#questions.take(id);
+    if (failure === undefined) question?.resolve(value);
+    else question?.reject(this.#errorOf(failure) as Error);
+  }
+
+  #errorOf(failure: Failure): unknown {
+    if (failure.of === 'front') return this.#errors.get(String(failure.id)) ?? new Error(failure.message);
+    return failure.of === 'thread'
+      ? failure.error
+      : new ServiceError(failure.code, failure.message, failure.fault);
+  }
+}

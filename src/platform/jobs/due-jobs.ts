@@ -1,0 +1,73 @@
+/**
+ * Decides which due job starts next. The table is in order of due time, so an account with ten thousand due jobs would
+ * delay the deletion of another account's key until all of them have run. Instead, the due jobs are read into one lane
+ * for each account and kind, and the lanes take turns.
+ */
+import { RoundRobin } from '../../core/fair-queue.ts';
+import type { Rows, Stored } from '../database/rows-contract.ts';
+import { scanPages } from '../database/scan-all.ts';
+import { dueTimeOf, type JobRecord, jobTable, kindPrefix } from './job-record.ts';
+
+type Job = Stored<JobRecord>;
+
+const PAGE = 32;
+/** A lane keeps at most this many jobs in memory. */
+const LANE_JOBS = 1000;
+/** A long backlog is read again only after some polls, so that it costs this many rows for each poll. */
+const ROWS_PER_POLL = 256;
+
+/** Yields the jobs of a kind that are due at `now`, earliest first. */
+export async function* jobsDueAt(rows: Rows, kind: string, now: number): AsyncGenerator<Job> {
+  for await (const job of scanPages((page) => rows.scan(jobTable, kindPrefix(kind), page), PAGE)) {
+    if (dueTimeOf(job.id) > now) return;
+    yield job;
+  }
+}
+
+export class DueJobs {
+  readonly #rows: Rows;
+  readonly #lanes = new RoundRobin<string>();
+  /** The jobs in the lanes, by row id, as they were last read. Undefined stands for one that was not found again. */
+  readonly #jobs = new Map<string, Job | undefined>();
+  #pollsToSkip = 0;
+
+  constructor(rows: Rows) {
+    this.#rows = rows;
+  }
+
+  /** Call it at each poll. It reads the due jobs of these kinds, and keeps those that are `wanted`. */
+  async refresh(kinds: readonly string[], now: number, isWanted: (job: Job) => boolean): Promise<void> {
+    if (this.#lanes.size > 0 && this.#pollsToSkip-- > 0) return;
+    for (const id of this.#jobs.keys()) this.#jobs.set(id, undefined);
+    let count = 0;
+    for (const kind of kinds)
+      for await (const job of jobsDueAt(this.#rows, kind, now)) {
+        count += 1;
+        if (isWanted(job)) this.#add(job);
+      }
+    this.#pollsToSkip = Math.floor(count / ROWS_PER_POLL);
+  }
+
+  /** Removes the first job of the next lane that can start. The row may have changed since it was read. */
+  take(canStart: (job: Job) => boolean): Job | undefined {
+    for (;;) {
+      const id = this.#lanes.take((_, first) => {
+        const job = this.#jobs.get(first);
+        return job === undefined || canStart(job);
+      });
+      if (id === undefined) return undefined;
+      const job = this.#jobs.get(id);
+      this.#jobs.delete(id);
+      if (job !== undefined) return job;
+    }
+  }
+
+  #add(job: Job): void {
+    const lane = `${job.value.payload.account} ${job.value.kind}`;
+    if (!this.#jobs.has(job.id)) {
+      if (this.#lanes.sizeOf(lane) >= LANE_JOBS) return;
+      this.#lanes.add(lane, job.id);
+    }
+    this.#jobs.set(job.id, job);
+  }
+}
