@@ -29,7 +29,8 @@ x-node: &node
   security_opt: ["no-new-privileges:true"]
   ulimits: {core: 0}
   restart: unless-stopped
-  stop_grace_period: 30s
+  # The time for pending requests, for completing a backup (backup-stop-timeout), and 10 seconds.
+  stop_grace_period: 150s
   healthcheck:
     test: [CMD, lockholm, wait, --timeout, "5"]
     interval: 10s

@@ -97,6 +97,14 @@ groups:
         annotations:
           summary: The server started on rows that contradict the journal, so it serves only its operator.
           description: Follow `lockholm rows check`, then restart the server.
+      - alert: LockholmHandedOver
+        expr: lockholm_problem{kind="HandedOver"} == 1
+        for: 30m
+        labels:
+          severity: critical
+        annotations:
+          summary: The server is handed over, and refuses all calls.
+          description: Stop it once its successor works. To use it again instead, run `lockholm backup hand-over --cancel`.
       - alert: LockholmHsmTampered
         expr: lockholm_problem{kind="HsmTampered"} == 1
         for: 0m
@@ -267,9 +275,9 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: A volume or snapshot has not been backed up for more than a day.
-          description: Look for `not captured` in the log, and check that the repository is fast enough for the blocks that change
-            in a day. The server retries every ten minutes.
+          summary: The backup of a volume or snapshot is more than an hour overdue.
+          description: Look for `not captured` in the log, and check that the repository is fast enough for the blocks that
+            change. The server retries at each `backup-volume-interval`.
       - alert: LockholmBackupFailing
         expr: lockholm_problem{kind="BackupFailing"} == 1
         for: 5m

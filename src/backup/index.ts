@@ -6,6 +6,7 @@ import { progressTable, segmentTable, unsavedKeyTable } from './nodes/records.ts
 import { createBackup } from './operations/create-backup.ts';
 import { deleteBackup } from './operations/delete-backup.ts';
 import { describeBackup } from './operations/describe-backup.ts';
+import { beginHandOver, cancelHandOver, describeHandOver } from './operations/hand-over.ts';
 import { listBackups } from './operations/list-backups.ts';
 import { promoteServer } from './operations/promote-server.ts';
 import { pruneBackup } from './operations/prune-backup.ts';
@@ -16,9 +17,18 @@ import { backupTable } from './record.ts';
 import { captureTable } from './volumes/capture.ts';
 
 const operatorOperations = (parts: WatchedBackup) =>
-  [createBackup, describeBackup, listBackups, deleteBackup, pruneBackup, promoteServer, resumeAccount].map(
-    (operation) => operation(parts),
-  );
+  [
+    createBackup,
+    describeBackup,
+    listBackups,
+    deleteBackup,
+    pruneBackup,
+    promoteServer,
+    resumeAccount,
+    beginHandOver,
+    describeHandOver,
+    cancelHandOver,
+  ].map((operation) => operation(parts));
 
 declare module '../platform/service/operator/api.ts' {
   interface OperatorApi extends ApiOf<typeof operatorOperations> {}

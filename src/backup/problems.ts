@@ -8,7 +8,7 @@ import type { BackupParts } from './status.ts';
 import type { CapturedDisk } from './volumes/captures.ts';
 import { capturedTimes } from './volumes/captures.ts';
 
-export type WatchedBackup = BackupParts & Pick<StartContext, 'settings' | 'clock'>;
+export type WatchedBackup = BackupParts & Pick<StartContext, 'settings' | 'live' | 'clock'>;
 
 interface BackupState {
   /** The time up to which changes are backed up, in ms since the epoch; 0 if there is no backup. */
@@ -30,22 +30,31 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
     };
   },
   kinds: {
+    HandedOver: {
+      level: 'unready',
+      minutes: 30,
+      summary: 'The server is handed over, and refuses all calls.',
+      advice:
+        'Stop it once its successor works. To use it again instead, run `lockholm backup hand-over --cancel`.',
+      detect: ({ handOver }) => (handOver.isPaused ? 'the server is handed over' : undefined),
+    },
     VolumeBackupStale: {
       level: 'critical',
       minutes: 60,
-      summary: 'A volume or snapshot has not been backed up for more than a day.',
+      summary: 'The backup of a volume or snapshot is more than an hour overdue.',
       advice:
-        'Look for `not captured` in the log, and check that the repository is fast enough for the blocks that change in a day. ' +
-        'The server retries every ten minutes.',
-      detect: ({ path, suspension, clock }, state) =>
-        path === null || suspension.isDrill()
-          ? undefined
-          : idsWhere(
-              state?.volumes,
-              ({ kind, captured, created }) =>
-                (kind === 'volume' || captured === undefined) &&
-                (captured ?? created) < clock.now() - STALE_MS.snapshot,
-            ),
+        'Look for `not captured` in the log, and check that the repository is fast enough for the blocks that change. ' +
+        'The server retries at each `backup-volume-interval`.',
+      detect({ path, suspension, clock, continuous, live, handOver }, state) {
+        if (path === null || suspension.isDrill() || handOver.isPaused) return undefined;
+        const oldest = clock.now() - live.current.backupVolumeInterval * 1000 - STALE_MS.repository;
+        const known = new Map(continuous?.state.volumes);
+        return idsWhere(
+          state?.volumes,
+          ({ id, captured, created }) =>
+            (captured === undefined ? created : (known.get(id) ?? Infinity)) < oldest,
+        );
+      },
     },
     BackupFailing: {
       level: 'critical',
@@ -64,8 +73,8 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
       advice:
         'Set up backups as docs/operate/backup.md describes. If they are set up, check that their target is mounted and has space. ' +
         'If this disk fails, keys created since the last backup are lost, with all data under them.',
-      detect: ({ settings, suspension, clock, path }, state) =>
-        settings.dev || suspension.isDrill()
+      detect: ({ settings, suspension, clock, path, handOver }, state) =>
+        settings.dev || suspension.isDrill() || handOver.isPaused
           ? undefined
           : state &&
             staleBackup(state, clock.now() - (path === null ? STALE_MS.snapshot : STALE_MS.repository)),

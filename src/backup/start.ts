@@ -17,6 +17,7 @@ import type { EventParts } from '../platform/service/server-event.ts';
 import type { Domain } from '../seal/domain-keys/domain.ts';
 import type { CallSeal } from '../seal/state.ts';
 import type { ClusterImages } from '../services/cloudhsm/index.ts';
+import type { Attachments } from '../services/ec2/index.ts';
 import { keyTable } from '../services/kms/index.ts';
 import { ContentBucket, contentBucketOf } from '../services/s3/index.ts';
 import { backupBucket } from '../settings/backup.ts';
@@ -28,6 +29,9 @@ import { PROGRESS_ROW, progressTable } from './nodes/records.ts';
 import { SharedBackup } from './nodes/shared-backup.ts';
 import { listBackups } from './record.ts';
 import type { Suspension } from './restore/suspension.ts';
+import { CleanStop } from './stop/clean-stop.ts';
+import type { HandOver } from './stop/hand-over.ts';
+import { runHandOvers } from './stop/run-hand-overs.ts';
 import { Captures } from './volumes/captures.ts';
 import type { Backup } from './write/backup.ts';
 import { CommitTracker } from './write/commit-tracker.ts';
@@ -60,13 +64,15 @@ interface BackupStart extends StartContext, Pick<BackupSource, 'store'> {
   readonly volumeHost: VolumeClient;
   readonly guard: ClockGuard;
   readonly suspension: Suspension;
+  readonly handOver: HandOver;
+  readonly attachments: Attachments;
 }
 
 /** Creates the writers of the repository and of lone snapshots. The repository is not touched before `start`. */
 export async function bindBackup(front: BackupStart) {
   const { settings, live, log, clock, closing, seal, tables, domain, rows, authenticator } = front;
   const { store, postgres, commits, node, leader, audit, journalStore, events, retention } = front;
-  const { host, clusters, volumeHost, guard, suspension } = front;
+  const { host, clusters, volumeHost, guard, suspension, handOver, attachments } = front;
   const { data, backup: path } = settings;
   const place = backupBucket(settings);
   const bucket = place && {
@@ -125,6 +131,8 @@ export async function bindBackup(front: BackupStart) {
     log,
     isDiskNearlyFull,
     days: () => live.current.backupDays,
+    captureEveryMs: () => live.current.backupVolumeInterval * 1000,
+    isClosed: () => handOver.isClosed,
     continues() {
       const restore = suspension.restore?.value;
       return (restore?.promoted === 'up-to-date' && restore.newestPoint) || undefined;
@@ -149,6 +157,10 @@ export async function bindBackup(front: BackupStart) {
   retention.backupNeeds = () => (continuous ? (continuous.state.newest?.segment ?? 0) : Infinity);
   closing.defer(() => continuous?.stop());
   closing.defer(() => stopping.abort(new Error('the server stopped')));
+  const draining = { live, log, clock, rows, handOver, attachments, writer: () => continuous?.writer };
+  const cleanStop = new CleanStop({ ...draining, isNode: source.isNode });
+  closing.defer(() => cleanStop.finish());
+  if (continuous) closing.defer(runHandOvers({ ...draining, node, leader }));
 
   if (postgres === undefined) await lone.recover();
   else closing.defer(leader.whileLeading(recoverOthers));
@@ -175,6 +187,9 @@ export async function bindBackup(front: BackupStart) {
     lone,
     loneFolder: () => live.current.loneSnapshots,
     suspension,
+    live,
+    handOver,
+    cleanStop,
     /** Rejects with BackupError if the server is behind its repository. */
     async start(): Promise<void> {
       await continuous?.start();

@@ -5,6 +5,7 @@ import type { ValueOf } from '../platform/service/operator/shapes.ts';
 import { count, flag, isoTime, listOf, structure, text } from '../platform/service/operator/shapes.ts';
 import { staleClusterText } from './repository/point.ts';
 import type { Suspension } from './restore/suspension.ts';
+import type { HandOver } from './stop/hand-over.ts';
 import { capturedTimes, oldestVolumeCapture } from './volumes/captures.ts';
 import type { Backup } from './write/backup.ts';
 import type { LoneSnapshots } from './write/lone-snapshots.ts';
@@ -18,6 +19,7 @@ export interface BackupParts {
   readonly lone: LoneSnapshots;
   /** Returns the setting `lone-snapshots`. */
   readonly loneFolder: () => string | null;
+  readonly handOver: HandOver;
   readonly suspension: Suspension;
   /** Starts what a drill must not do. */
   readonly goLive: () => Promise<void>;
@@ -29,7 +31,7 @@ export const backupStatusShape = structure(
     /** Why the repository is not up to date. */
     Problem: text,
     NewestPoint: text,
-    /** The time of the oldest content that a restore would give to a volume. */
+    /** A restore would give each volume all its writes up to this time. */
     VolumesAsOf: text,
     /** The number of points whose content is still being copied. */
     IncompletePoints: count,
@@ -51,8 +53,10 @@ export async function backupStatus({
 }: BackupParts): Promise<BackupStatus> {
   // The status must also be available while rows cannot be read.
   const disks = continuous ? await capturedTimes(rows).catch(() => []) : [];
-  const oldest = oldestVolumeCapture(disks);
-  const { newest: point, problem, incomplete = 0 } = continuous?.state ?? {};
+  const { newest: point, problem, incomplete = 0, volumes } = continuous?.state ?? {};
+  const ids = new Set(disks.map(({ id }) => id));
+  // Only the writer knows that a volume has not changed since its capture.
+  const oldest = volumes?.find(([id]) => ids.has(id))?.[1] ?? oldestVolumeCapture(disks);
   const since = point === undefined ? 'everything' : `changes since ${isoTime(point.time)}`;
   return {
     ...(path !== null && { Repository: path }),

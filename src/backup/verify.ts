@@ -1,5 +1,6 @@
 /** Checks every retained file of a repository against its hash. Only a server with the seal can check the MACs. */
 
+import { CAPTURES_FOLDER } from '../volume-host/layout.ts';
 import { collectDamage, damagedFile, missingFile } from './errors.ts';
 import type { Archive } from './repository/archive.ts';
 import { checkArchive, openArchive, readRecords } from './repository/archive.ts';
@@ -19,6 +20,7 @@ import {
   readIdentity,
   snapshotName,
 } from './repository/repository.ts';
+import { verifyChanges } from './volumes/verify.ts';
 
 /** A running server writes a point every minute. After this time, pending content is no longer expected. */
 const ABANDONED_MS = 120_000;
@@ -67,6 +69,7 @@ class Verification {
   readonly #checked = new Set<string>();
   /** What the server had lost, by the points since the last snapshot. */
   #lost: string[] = [];
+  #hasCaptures = false;
 
   constructor(repository: Repository) {
     this.#repository = repository;
@@ -92,6 +95,7 @@ class Verification {
       from ??= point?.summary.time;
       if (point) await this.#verifyPoint(point, first, head?.pending ?? []);
     }
+    if (head && this.#hasCaptures) this.#damage.push(...(await verifyChanges(repository, head)));
     const losses = [...this.#lost, ...(head?.staleClusters ?? []).map(staleClusterText)];
     if (Date.now() - (head?.time ?? 0) > ABANDONED_MS) losses.push(...this.#notices.splice(0));
     return {
@@ -136,6 +140,7 @@ class Verification {
     if (index === undefined) return;
     for await (const [head] of readRecords(this.#repository, index)) {
       if (head[0] === 'file') await this.#checkCopy(copyName(head[1]));
+      this.#hasCaptures ||= head[0] === 'file' && head[1].startsWith(CAPTURES_FOLDER);
       if (head[0] === 'lost')
         this.#lost.push(
           `${name} lacks the content of ${head[2]}, which the server had lost or found damaged`,

@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import type { BackupSettings } from './backup/bucket.ts';
 import { registerCreate } from './backup/create.ts';
 import { registerDelete } from './backup/delete.ts';
+import { registerHandOver } from './backup/hand-over.ts';
 import { registerInit } from './backup/init.ts';
 import { registerList } from './backup/list.ts';
 import { registerPromote } from './backup/promote.ts';
@@ -17,6 +18,7 @@ export function registerBackup(program: Command, settings: BackupSettings): void
   registerCreate(backup);
   registerList(backup);
   registerVerify(backup, settings);
+  registerHandOver(backup);
   registerRestore(backup, settings);
   registerPromote(backup);
   registerPrune(backup);

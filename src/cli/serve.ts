@@ -48,7 +48,9 @@ export interface ServeParts {
 export function registerServe(program: Command, { flags, start }: ServeParts): void {
   const command = program
     .command('serve')
-    .description('start the server; at SIGTERM or Ctrl-C it finishes running requests and stops')
+    .description(
+      'start the server; at SIGTERM or Ctrl-C it finishes running requests and its backup, and stops',
+    )
     .option(
       '--config <file>',
       'settings as YAML, by the names of these flags (LOCKHOLM_CONFIG; default: ./lockholm.yaml)',

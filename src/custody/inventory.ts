@@ -151,7 +151,7 @@ export const dataFolderFiles: Files = [
 
 export const backupFiles: Files = [
   [/^(?:points|snapshots|partial)\//, 'rows'],
-  [/^(?:ranges\/|files\/\w\w\/(?:objects|volume-blocks)\+)/, 'key-material'],
+  [/^(?:ranges\/|files\/\w\w\/(?:objects|volume-blocks|volume-changes)\+)/, 'key-material'],
   [/^(?:clusters\/|files\/\w\w\/hsm-backups\+)/, 'hsm-storage-key'],
   [/^(?:content\/|start\/|end\/|files\/\w\w\/(?:journal|volume-captures)\+|repository\.json$)/, noSecret],
 ];

@@ -59,7 +59,7 @@ const supervisor = listenToSupervisor({
     log.level = live.current.logLevel;
   },
   seal: (id, answer) => seal.answered(id, answer),
-  drain: () => void drain(),
+  drain: (isStop) => void drain(isStop),
 });
 const settings = freezeSettings((await supervisor.settings) as unknown as Settings);
 const live = new LiveSettings(settings, () => supervisor.reload());
@@ -80,8 +80,10 @@ async function halt({ message }: Error): Promise<void> {
   process.exit(FATAL_EXIT);
 }
 
-async function drain(): Promise<void> {
-  await front?.stop(settings.drainTimeout * 1000);
+async function drain(isStop: boolean): Promise<void> {
+  const graceMs = settings.drainTimeout * 1000;
+  if (!isStop) await front?.close(graceMs);
+  else if (front !== undefined) await supervisor.stopped(await front.stop(graceMs));
   process.exit(0);
 }
 

@@ -19,7 +19,7 @@ export { exitWithParent } from '../wire/parent.ts';
  * - `reloaded`: the result of reloading the settings.
  * - `seal`: the answer to the front's call with this id.
  * - `ping`: answer with `pong` immediately.
- * - `drain`: finish pending requests, accept no new ones, then exit with 0.
+ * - `drain`: finish pending requests, accept no new ones, then exit with 0. `isStop` is false if another front will follow.
  */
 export type ToFront =
   | { readonly type: 'settings'; readonly settings: JsonObject; readonly wasReady: boolean }
@@ -30,7 +30,7 @@ export type ToFront =
   | { readonly type: 'reloaded'; readonly reloaded: Reloaded }
   | { readonly type: 'seal'; readonly id: number; readonly answer: SealAnswer }
   | { readonly type: 'ping' }
-  | { readonly type: 'drain' };
+  | { readonly type: 'drain'; readonly isStop: boolean };
 
 /**
  * Messages to the supervisor.
@@ -40,6 +40,7 @@ export type ToFront =
  * - `seal`: a call about the seal.
  * - `ready`: clients can connect to `endpoint`.
  * - `refused`: the front cannot start until the operator fixes the problem in `message`.
+ * - `stopped`: the front has closed everything. `problem` says why the backup is incomplete, and is empty if it is not.
  */
 export type FromFront =
   | { readonly type: 'pair-lost'; readonly lane: Lane }
@@ -49,7 +50,8 @@ export type FromFront =
   | { readonly type: 'seal'; readonly id: number; readonly request: SealRequest }
   | { readonly type: 'pong' }
   | ({ readonly type: 'ready' } & Addresses)
-  | { readonly type: 'refused'; readonly message: string };
+  | { readonly type: 'refused'; readonly message: string }
+  | { readonly type: 'stopped'; readonly problem: string };
 
 /** The URLs of the API, and of the console if that is served. */
 export interface Addresses {
@@ -66,7 +68,7 @@ export interface FrontChannel {
   volumeHost(socket: Socket): void;
   reloaded(reloaded: Reloaded): void;
   seal(id: number, answer: SealAnswer): void;
-  drain(): void;
+  drain(isStop: boolean): void;
 }
 
 /** Handles the messages of the supervisor. MUST be called once, before the first await of the front's main module. */
@@ -78,7 +80,7 @@ export function listenToSupervisor(channel: FrontChannel): SupervisorChannel {
       wasReady = message.wasReady;
       settings.resolve(message.settings);
     } else if (message.type === 'ping') send({ type: 'pong' });
-    else if (message.type === 'drain') channel.drain();
+    else if (message.type === 'drain') channel.drain(message.isStop);
     else if (message.type === 'reloaded') channel.reloaded(message.reloaded);
     else if (message.type === 'seal') channel.seal(message.id, message.answer);
     else if (message.type === 'silent') channel.silent(message.lane, message.silent);
@@ -101,6 +103,7 @@ export function listenToSupervisor(channel: FrontChannel): SupervisorChannel {
     seal: (id, request) => send({ type: 'seal', id, request }),
     ready: (addresses) => send({ type: 'ready', ...addresses }),
     refused: (message) => new Promise((resolve) => send({ type: 'refused', message }, resolve)),
+    stopped: (problem = '') => new Promise((resolve) => send({ type: 'stopped', problem }, resolve)),
   };
 }
 
@@ -117,13 +120,23 @@ export interface SupervisorChannel {
   ready(addresses: Addresses): void;
   /** Resolves when it is sent. */
   refused(message: string): Promise<void>;
+  /** Resolves when it is sent. */
+  stopped(problem: string | undefined): Promise<void>;
 }
 
 /** Whether an IPC message has a known type and the fields that its type requires. */
 export function isFromFront(message: unknown): message is FromFront {
-  const { type, lane, endpoint, message: text, request } = Object(message) as Record<string, unknown>;
+  const {
+    type,
+    lane,
+    endpoint,
+    message: text,
+    problem,
+    request,
+  } = Object(message) as Record<string, unknown>;
   if (type === 'ready') return typeof endpoint === 'string';
   if (type === 'seal') return request instanceof Object;
+  if (type === 'stopped') return typeof problem === 'string';
   if (type === 'refused') return typeof text === 'string';
   if (type === 'hsm-host-wanted' || type === 'volume-host-wanted' || type === 'reload' || type === 'pong')
     return true;

@@ -107,6 +107,7 @@ export async function serve(
       seal,
       volumeListen: volumeAddress(settings),
       drainMs: settings.drainTimeout * 1000,
+      ...(settings.backup !== null && { backupMs: settings.backupStopTimeout * 1000 }),
       reload: reloader(settings, place, read, settingsFile),
       onReady: ready.resolve,
       onRefused: (message) => {

@@ -38,6 +38,8 @@ export interface SupervisorOptions {
   readonly isSealShared?: boolean;
   /** Milliseconds that the front may take to drain. Default 10,000. */
   readonly drainMs?: number;
+  /** Further milliseconds that a stop may take to complete the backup. It is absent without a repository. */
+  readonly backupMs?: number;
   readonly backoff?: BackoffOptions;
   /** How to detect that the front or an engine hangs. */
   readonly liveness?: LivenessTimes;
@@ -55,7 +57,7 @@ export interface SupervisorOptions {
 }
 
 export interface Supervisor {
-  /** Resolves with the exit code when every child has ended: 0 after a stop, 1 after a fatal error. */
+  /** Resolves with the exit code when every child has ended: 0 after a stop, 1 after a fatal error or an incomplete backup. */
   readonly stopped: Promise<number>;
   /** Answers pending requests, then stops, as for SIGTERM and SIGINT. A second call stops at once. */
   stop(): void;
@@ -67,6 +69,8 @@ export interface Supervisor {
 }
 
 const DRAIN_MS = 10_000;
+/** The front limits the time for requests and for the backup by itself. This lets it close and report afterwards. */
+const CLOSE_MS = 7_000;
 const GRACE_MS = 1_000;
 const signals = ['SIGTERM', 'SIGINT'] as const;
 
@@ -105,6 +109,8 @@ class Running implements Supervisor {
   #restart: Promise<void> | undefined;
   #isRotating = false;
   #wasReady = false;
+  /** Why the backup is incomplete, until the front reports that it is not. */
+  #backupProblem = 'the stop was cut short';
   /** Set to 0 if children must be killed at once. */
   #graceMs: 0 | undefined;
 
@@ -141,6 +147,7 @@ class Running implements Supervisor {
         if (message.type === 'pong') this.#liveness.answered();
         else if (message.type === 'ready') this.#frontReady(message);
         else if (message.type === 'refused') options.onRefused?.(message.message);
+        else if (message.type === 'stopped') this.#backupProblem = message.problem;
         else if (message.type === 'hsm-host-wanted') this.#hsms.requestPair();
         else if (message.type === 'volume-host-wanted') this.#volumes.requestPair();
         else if (message.type === 'reload') (options.onReloadWanted ?? (() => this.reload()))();
@@ -174,7 +181,7 @@ class Running implements Supervisor {
       this.#engines.stopNow();
       return;
     }
-    void this.#shutDown(0, this.#options.drainMs ?? DRAIN_MS);
+    void this.#shutDown(() => this.#stopFront());
   }
 
   pid(child: Lane | 'front' | 'hsm-host'): number | undefined {
@@ -216,7 +223,7 @@ class Running implements Supervisor {
 
   /** A rotation of the seal begins and ends with this. HSMs keep running, so attended ones stay unlocked. */
   async #restartWithNewKeys(): Promise<void> {
-    await this.#drain(this.#options.drainMs ?? DRAIN_MS);
+    await this.#drain(this.#options.drainMs ?? DRAIN_MS, false);
     await this.#engines.stop();
     if (this.#stopping) return;
     this.#restart = undefined;
@@ -266,12 +273,26 @@ class Running implements Supervisor {
     if (this.#stopping) return;
     this.#log('fatal', { message });
     this.#options.onFatal?.(message);
-    void this.#shutDown(1, 0);
+    void this.#shutDown(async () => 1);
   }
 
-  async #shutDown(code: number, drainMs: number): Promise<void> {
+  /** Returns the exit code. A server that was never ready has acknowledged nothing. */
+  async #stopFront(): Promise<number> {
+    const { drainMs = DRAIN_MS, backupMs, onFatal } = this.#options;
+    if (backupMs === undefined) await this.#drain(drainMs, true);
+    else await this.#drain(drainMs + backupMs + CLOSE_MS, true);
+    if (backupMs === undefined || !this.#wasReady || this.#backupProblem === '') return 0;
+    onFatal?.(
+      `The server has stopped, but its backup is incomplete: ${this.#backupProblem}. ` +
+        'Keep its data. The backup continues at the next start.',
+    );
+    return 1;
+  }
+
+  /** `first` returns the exit code. */
+  async #shutDown(first: () => Promise<number>): Promise<void> {
     this.#stopping = true;
-    if (drainMs > 0) await this.#drain(drainMs);
+    const code = await first();
     await this.#front.stop(this.#graceMs ?? GRACE_MS);
     await this.#volumes.stop();
     await this.#hsms.stop(this.#graceMs);
@@ -282,8 +303,8 @@ class Running implements Supervisor {
   }
 
   /** Waits until the front has answered all accepted requests, and kills it after `drainMs`. */
-  async #drain(drainMs: number): Promise<void> {
-    this.#sendToFront({ type: 'drain' });
+  async #drain(drainMs: number, isStop: boolean): Promise<void> {
+    this.#sendToFront({ type: 'drain', isStop });
     const tooLong = setTimeout(() => {
       this.#log('drain-timeout', { drainMs });
       this.#front.kill();

@@ -68,6 +68,23 @@ export const backupRows: readonly SettingRow[] = [
     needsApproval: false,
     isShared: false,
   }),
+  row('backupStopTimeout', {
+    takes: '<seconds>',
+    description: 'how long a stop may take to complete the backup; if that is not enough, it exits with 1',
+    default: '120',
+    parse: integer(1, 86_400),
+    needsApproval: false,
+    isShared: false,
+  }),
+  row('backupVolumeInterval', {
+    takes: '<seconds>',
+    description: 'how often the volumes that have changed are captured for the repository',
+    default: '300',
+    parse: integer(1, 86_400),
+    reloads: true,
+    needsApproval: false,
+    isShared: false,
+  }),
   row('loneSnapshots', {
     takes: '<folder>',
     description: 'the folder below which `lockholm backup create` may write; it must not contain the seal',

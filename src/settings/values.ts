@@ -58,6 +58,9 @@ export interface Settings extends ServiceSettings {
   readonly attestationRoots: string | null;
   /** Whether new key material is created while it cannot be backed up. */
   readonly backupOutage: 'refuse' | 'continue';
+  /** These two are in seconds. */
+  readonly backupStopTimeout: number;
+  readonly backupVolumeInterval: number;
   readonly tlsKey: string | null;
   /** Absolute path of the seal. */
   readonly seal: string;

@@ -61,6 +61,11 @@ export class Attachments {
 
   detach(attachment: string): void {
     this.#markEnded(attachment);
+    this.close(attachment);
+  }
+
+  /** Ends the export. Unlike `detach`, it allows another. */
+  close(attachment: string): void {
     using found = this.#current.get(attachment);
     if (found === undefined) return;
     this.#current.delete(attachment);

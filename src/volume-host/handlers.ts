@@ -15,7 +15,14 @@ const BLOCKS_PER_COPY = 32;
 
 type ImageHandlers = Omit<
   Handlers<typeof toVolumeHost>,
-  'remove' | 'attach' | 'detach' | 'revoke' | 'status' | 'identify' | `${string}Manifest${string}`
+  | 'remove'
+  | 'attach'
+  | 'detach'
+  | 'disconnect'
+  | 'revoke'
+  | 'status'
+  | 'identify'
+  | `${string}Manifest${string}`
 >;
 
 export function imageHandlers(store: VolumeStore, order: WriteOrder): ImageHandlers {

@@ -101,6 +101,11 @@ function hostRoutes(
       collectKeysSoon();
       return {};
     },
+    disconnect() {
+      for (const { attachment } of attachments.all) attachments.close(attachment);
+      collectKeysSoon();
+      return {};
+    },
     status: () => ({
       ...server.address,
       ...server.counters,

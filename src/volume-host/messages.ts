@@ -132,6 +132,9 @@ export const toVolumeHost = {
   readManifest: define(21, struct({ id, at: u64 }), struct({ data: bytes })),
   /** Lists, in order, the manifests whose ids follow `after`. */
   listManifests: define(22, struct({ after: text }), struct({ ids: list(id) })),
+
+  /** Closes all connections and drops all keys, as a restart of the host would. The attachments can be exported again. */
+  disconnect: define(23, empty, empty),
 } as const;
 
 export type VolumeMessageName = keyof typeof toVolumeHost;

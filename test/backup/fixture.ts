@@ -57,7 +57,11 @@ export async function setUp(t: TestContext) {
     domain: { inForce: { keys: [] } },
     authenticator: { authenticate: async () => [Buffer.alloc(33)], verify: async () => [true] },
     clusters: { take: async () => ({ images: [], stale: [] }) },
-    captures: { take: async () => ({ obsolete: [], failed: [] }), drop: async () => undefined },
+    captures: {
+      list: async () => [],
+      take: async () => ({ obsolete: [], failed: [] }),
+      drop: async () => undefined,
+    },
     allTables: [notes],
     tableNamed: (name: string) => (name === notes.name ? notes : untypedTable(name)),
     passwordChanges: () => 0,
@@ -94,7 +98,7 @@ export async function setUp(t: TestContext) {
         isOnDiskOf: async () => true,
         ...faults,
       });
-      const pruner = new Pruner(access);
+      const pruner = new Pruner(access, async () => new Set());
       const ignore = async () => undefined;
       const writer = new PointWriter({
         ...(await readHead(folder, source)),

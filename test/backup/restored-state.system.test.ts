@@ -110,9 +110,11 @@ test('a point that hangs on the server is reported once a call stops waiting for
   const backup = new ContinuousBackup({
     source: { ...source, clusters: { take: () => hung.promise } },
     path: file('.'),
-    log: { error: () => undefined },
+    log: { error: () => undefined, warn: () => undefined },
     beforeCut: () => undefined,
     isDiskNearlyFull: () => false,
+    isClosed: () => false,
+    captureEveryMs: () => 300_000,
   } as unknown as ContinuousParts);
   await backup.start();
   const outcome = [await backup.save(), backup.problem !== undefined];

@@ -105,11 +105,12 @@ test('the volumes of a single server move to a volume host', async () => {
 });
 
 test('the leader copies ciphertext, and removes the capture that it has replaced', async () => {
-  const [before = ''] = readdirSync(path('host', 'volume-captures'));
+  const captures = () => readdirSync(path('host', 'volume-captures'));
+  const before = captures();
   await operator('PruneBackup');
   for (const [name, text] of await filesIn(path('repo'))) assert.ok(!text.includes('ledgerledger'), name);
-  await until(async () => !existsSync(path('host', 'volume-captures', before)));
-  assert.equal(readdirSync(path('host', 'volume-captures')).length, 1);
+  await until(async () => captures().length === 1);
+  assert.ok(!before.includes(captures()[0] ?? ''));
 });
 
 test('if the host fails in the middle of a copy, keys are still backed up, and the copy continues after it', async () => {
@@ -156,14 +157,42 @@ test('after the loss of database and host, a restore has the same bytes, and fai
   assert.deepEqual(await client.read(0, SECOND.length), SECOND);
 });
 
-test('the volumes of nodes move back into a folder', async () => {
-  await server.stop();
-  const { code, stderr } = await restore('back');
+test('a hand-over pauses all nodes and the host, and the volumes move back into a folder with every write', async () => {
+  const other = await start('other', ...store, ...backup, ...host.args);
+  const handOver = (...args: string[]) => lockholm(['backup', 'hand-over', '--data', other.data, ...args]);
+  const target = await connectionOf(volume);
+  assert.equal((await handOver()).code, 0);
+  await assert.rejects(NbdClient.open(target, volume));
+  assert.equal((await handOver('--cancel')).code, 0);
+  // The leader exports the volume again without being asked.
+  await until(() =>
+    NbdClient.open(target, volume)
+      .then((open) => open.socket.destroy())
+      .then(Boolean, () => false),
+  );
+
+  const COUNTER = 2 ** 29;
+  let acknowledged = 0;
+  using writer = await NbdClient.open(target, volume);
+  const count = async (): Promise<never> => {
+    for (; ; acknowledged++) await writer.write(COUNTER, Buffer.from(String(acknowledged + 1).padEnd(4096)));
+  };
+  const counting = assert.rejects(count(), /connection is closed/);
+  const handed = await handOver();
+  assert.equal(handed.code, 0, handed.stderr);
+  await counting;
+  for (const node of [server, other]) {
+    assert.match((await anyCaller({ ...node, credentialsFile })('kms:ListKeys', {})).text, /handed over/);
+    assert.equal(await node.stop(), 0, node.logged());
+  }
+  const { code, stdout, stderr } = await restore('back');
   assert.equal(code, 0, stderr);
+  assert.match(stdout, /left nothing behind/);
   server = await start('back', ...backup);
   await operator('PromoteServer', { UpToDate: true });
   using client = await NbdClient.open(await attach(volume), volume);
   assert.deepEqual(await client.read(0, SECOND.length), SECOND);
+  assert.ok([0, 1].includes(Number(`${await client.read(COUNTER, 4096)}`) - acknowledged));
   // The earlier host has none of the later writes.
   const refused = await restore('refused', '--store', await postgres.createDatabase());
   assert.match(refused.stderr, /Name a folder for a volume host with --volume-data/);

@@ -7,7 +7,7 @@ import { temporaryFolder } from '../operator/node.ts';
 import { lockholmFunction, runShell, serveFunction, shellBlocks } from '../support/documents.ts';
 import { programEnvironment } from '../support/environment.ts';
 
-test('set-up, drill, disaster and going back in time work, and keep the certificate authority', async (t) => {
+test('set-up, drill, disaster, move and going back in time work, and keep the certificate authority', async (t) => {
   const { path: cwd, remove } = await temporaryFolder();
   t.after(remove);
   for (const name of ['seal', 'backups']) await mkdir(join(cwd, name), { mode: 0o700 });
@@ -30,6 +30,7 @@ test('set-up, drill, disaster and going back in time work, and keep the certific
   assert.equal(code, 0, stderr);
   assert.match(stdout, /All accounts are resumed.*is resumed.*now begins at/s);
   assert.match(stdout, /serve --data \S+drill --listen 127.0.0.1:0 --admin-listen ''\n.*NotPromoted/s);
+  assert.match(stdout, /lacks nothing.*left nothing behind/s);
   assert.match(stdout, /backup delete unknown-\S+ --gone --data \S+past\n/);
   assert.doesNotMatch(stdout + stderr, /BackupStale|did not shut down cleanly/);
   for (const name of ['tls/ca.pem', 'tls/ca.key'])

@@ -72,14 +72,14 @@ test('after a disaster, a volume returns detached and as it was at one instant o
 });
 
 test('if the newest capture is incomplete, a restore takes the one before it', async () => {
-  const [known, before] = [await blocksIn('repo'), (await site.status()).VolumesAsOf];
+  const [known, before] = [await blocksIn('repo'), (await site.restore('before')).volumeTimes];
   using disk = await site.attach(volume);
   await disk.write(0, blockOf('next'));
   assert.equal((await lockholm(['backup', 'create', path('lone'), '--data', path('data')])).code, 0);
   for (const name of await blocksIn('lone')) if (!known.includes(name)) await rm(path(`lone/${name}`));
   assert.equal((await verifyRepository(folderRepository(path('lone')))).damage.length, 1);
   const { volumeTimes } = await site.restore('fallback', undefined, 'lone');
-  assert.equal(volumeTimes?.[volume], Date.parse(before ?? ''));
+  assert.equal(volumeTimes?.[volume], before?.[volume] ?? assert.fail());
 });
 
 test('a forged block is not restored, and pruning erases the blocks of a deleted snapshot', async () => {

@@ -39,6 +39,8 @@ export interface ServerOptions {
   readonly program?: string;
   /** The test tampers with rows. Otherwise, stopping or killing a server that has refused a row fails the test. */
   readonly refusesRows?: boolean;
+  /** The start does not wait for the server to be healthy. */
+  readonly isUnready?: boolean;
 }
 
 /** Servers that run side by side would compete for the console's default port. */
@@ -99,7 +101,8 @@ export async function startProcess(
   try {
     const endpoint = await endpointOf(child);
     // A client that uses HTTPS needs the certificate of the authority.
-    if (endpoint.startsWith('http:') && !options.refusesRows) await healthy(endpoint, child);
+    if (endpoint.startsWith('http:') && !options.refusesRows && !options.isUnready)
+      await healthy(endpoint, child);
     return {
       endpoint,
       data,

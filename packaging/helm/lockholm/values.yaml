@@ -34,6 +34,8 @@ shutdown:
   delaySeconds: 5
   # Seconds that it then waits for pending requests.
   drainSeconds: 20
+  # Seconds that the leader may then take to complete the backup, if there is one.
+  backupSeconds: 120
 # How long a start may take. One that rotates the seal rewrites every row.
 startupSeconds: 900
 

@@ -13,7 +13,7 @@ import { ContinuousBackup } from '../write/continuous.ts';
 import type { NodeCommits } from './node-commits.ts';
 import { PROGRESS_ROW, PRUNE_ROW, progressTable, pruneTable, unsavedKeyTable } from './records.ts';
 
-export interface SharedBackupParts extends Omit<ContinuousParts, 'beforeCut' | 'confirm'> {
+export interface SharedBackupParts extends Omit<ContinuousParts, 'beforeCut' | 'term'> {
   readonly rows: FrontRows;
   readonly leader: Leader;
   readonly commits: NodeCommits;
@@ -44,7 +44,7 @@ export class LeaderBackup {
     this.#parts = parts;
     this.continuous = new ContinuousBackup({
       ...parts,
-      confirm: term.confirm,
+      term,
       beforeCut: () => {
         const saved = { position: this.#seen, keys: parts.commits.unsavedRows };
         return () => {

@@ -29,6 +29,26 @@ export interface PruneRequest {
 export const pruneTable = progressTable.as<PruneRequest>();
 export const PRUNE_ROW = 'prune';
 
+/** The state of `lockholm backup hand-over`, also on a single server. ../stop/hand-over.ts explains the stages. */
+export interface HandOverRecord {
+  /** The repository. A server with another one ignores the row. */
+  readonly path: string;
+  readonly stage: 'draining' | 'failed' | 'closing' | 'done' | 'resuming';
+  /** The time at which draining fails, in milliseconds since the epoch. */
+  readonly deadline: number;
+  /** The names of the nodes that have stopped answering. */
+  readonly paused: readonly string[];
+  /** Describes the work that is left, or why it has failed. */
+  readonly detail: string;
+  /** What the last point lacks. */
+  readonly losses: readonly string[];
+  /** The time of the last point. */
+  readonly time?: number;
+}
+
+export const handOverTable = progressTable.as<HandOverRecord>();
+export const HAND_OVER_ROW = 'hand-over';
+
 /** The commit that creates key material names its rows here. The leader deletes the row once they are backed up. */
 export const unsavedKeyTable = defineTable<{ readonly ids: readonly string[] }>({
   name: 'unsaved-key',

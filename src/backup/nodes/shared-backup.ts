@@ -11,7 +11,7 @@ import { accessThrough, repositoryProcess } from '../repository/access.ts';
 import type { Archive } from '../repository/archive.ts';
 import type { Point } from '../repository/point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
-import type { Backup, BackupState } from '../write/backup.ts';
+import type { Backup, BackupState, BackupWriter } from '../write/backup.ts';
 import { readHead, readOwnHead } from '../write/session.ts';
 import type { SharedBackupParts } from './leader-backup.ts';
 import { LeaderBackup, POLL_MS } from './leader-backup.ts';
@@ -44,6 +44,10 @@ export class SharedBackup implements Backup {
     const state = this.#progress?.value.state ?? NO_STATE;
     if (this.#started === undefined || !this.#isSilent) return state;
     return { ...state, problem: 'no leader writes to it: give every node the same --backup' };
+  }
+
+  get writer(): BackupWriter | undefined {
+    return this.#writer?.continuous.writer;
   }
 
   get #isSilent(): boolean {

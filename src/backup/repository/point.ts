@@ -51,6 +51,14 @@ export interface Point {
   readonly content: string | null;
   /** The points and snapshots whose content was still being copied. */
   readonly pending: readonly string[];
+  /** The server was handed over and left nothing behind. It serves again only after it has written another point. */
+  readonly isFinal?: true;
+}
+
+/** Completes a summary. A point that lacks anything is not final. */
+export function withPending({ isFinal, ...point }: Point, pending: ReadonlySet<string>): Point {
+  const isComplete = pending.size === 0 && point.staleClusters.length === 0;
+  return { ...point, pending: [...pending], ...(isFinal && isComplete && { isFinal }) };
 }
 
 /** Before schema 11, the `outbox` records of a point could also name events that its journal has. */

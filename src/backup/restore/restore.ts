@@ -43,7 +43,7 @@ import { folderRepository } from '../repository/folder.ts';
 import type { Point } from '../repository/point.ts';
 import { mayRepeatEvents, rowOfRecord, staleClusterText } from '../repository/point.ts';
 import type { Repository } from '../repository/repository.ts';
-import { copyName } from '../repository/repository.ts';
+import { copyName, pointName } from '../repository/repository.ts';
 import { withProgress } from '../verify.ts';
 import { captureTable } from '../volumes/capture.ts';
 import { hasDisks, type RestoredVolumes, restoreVolumes } from '../volumes/restore.ts';
@@ -87,6 +87,8 @@ export interface RestoreOptions {
 export interface Restored {
   readonly pendingRestore: PendingRestore;
   readonly losses: readonly string[];
+  /** See `Point.isFinal`. It is false if the repository has a later point. */
+  readonly isFinal?: boolean;
   readonly volumeTimes?: RestoredVolumes['volumeTimes'];
   /** Whether the rows have volumes or snapshots whose content was left on their host. */
   readonly keepsVolumeHost?: boolean;
@@ -210,8 +212,11 @@ async function restorePoint(
     });
   await bucket?.claim(files);
   await restoreContent(repository, point.number, wanted, files, bucket);
+  const isLast = async () => (await repository.size(pointName(point.number + 1))) === undefined;
   const volumes =
-    database && !host ? undefined : await restoreVolumes(repository, files.folder, (host ?? files).folder);
+    database && !host
+      ? undefined
+      : await restoreVolumes(repository, files.folder, (host ?? files).folder, isLast);
   const clusters: ClusterImage[] = [];
   for (const image of point.clusters) {
     const file = { path: `${HSM_BACKUPS_FOLDER}/${image.backupId}`, sha256: image.content.sha256 };
@@ -239,6 +244,7 @@ async function restorePoint(
       ...(point.seal !== undefined && { seal: point.seal }),
     },
     losses: [...losses, ...(volumes?.losses ?? [])],
+    isFinal: isNewest && point.isFinal === true,
     volumeTimes: volumes?.volumeTimes ?? {},
     keepsVolumeHost: volumes === undefined && (await hasDisks(files.folder)),
     lastComplete: wanted.entries('').next().done ? undefined : await lastCompleteTime(repository, point),

@@ -22,11 +22,34 @@ export interface Capture {
   readonly encrypted: boolean;
   /** The hash of the manifest, in hexadecimal. */
   readonly sha256: string;
+  /** The id of a full capture of the same volume. If it is set, the manifest has only the blocks that differ from that. */
+  readonly base?: string;
+  /** The version of the volume's row, if the volume was detached. It cannot be written while the row has this version. */
+  readonly detachedVersion?: number;
 }
+
+export type DifferentialCapture = Capture & { readonly base: string };
+
+export const isDifferential = (capture: Capture): capture is DifferentialCapture =>
+  capture.base !== undefined;
 
 export const manifestPath = (id: string): string => `${CAPTURES_FOLDER}/${id}`;
 /** Returns the path under which a repository has a block. No data folder has this file. */
 export const blockPath = (sha256: string): string => `volume-blocks/${sha256}`;
+/** Returns the path under which a repository has a block or the manifest of a differential capture. */
+export const changePath = ({ base }: DifferentialCapture, name: string): string =>
+  `volume-changes/${base}/${name}`;
+/** Returns the id of the full capture that a copy is a difference from, or undefined for any other copy. */
+export const baseOfCopy = (name: string): string | undefined =>
+  /^files\/..\/volume-changes\+([^+]+)\+/.exec(name)?.[1];
+
+/** Returns the name of the copy of a capture's manifest. */
+export const manifestCopy = (capture: Capture): string =>
+  copyName(isDifferential(capture) ? changePath(capture, capture.id) : manifestPath(capture.id));
+
+/** Returns the name of the copy of a block that the capture's manifest lists. */
+export const blockCopy = (capture: Capture, sha256: string): string =>
+  copyName(isDifferential(capture) ? changePath(capture, sha256) : blockPath(sha256));
 
 export const captureTable = defineTable<Capture>({
   name: 'volume-capture',
@@ -37,7 +60,11 @@ export const captureTable = defineTable<Capture>({
   // A capture is dropped once its volume or snapshot is gone.
   onReset: 'keep',
   token: 'none',
-  files: { of: ({ id, sha256 }) => [{ path: manifestPath(id), range: 'whole', isList: false, sha256 }] },
+  // The repository has a differential capture before its row exists, and no content index names it.
+  files: {
+    of: ({ id, sha256, base }) =>
+      base === undefined ? [{ path: manifestPath(id), range: 'whole', isList: false, sha256 }] : [],
+  },
   charges: 'none',
 });
 
@@ -52,6 +79,9 @@ const ENTRY_SIZE = INDEX_SIZE + 32;
 const maxSizeOf = ({ size }: Capture): number => (size / BLOCK_SIZE) * ENTRY_SIZE;
 
 export type ManifestEntry = readonly [index: number, sha256: string];
+
+/** A differential capture has this in place of the hash of a block that was unmapped. */
+export const UNMAPPED = '0'.repeat(64);
 
 export function encodeEntry([index, sha256]: ManifestEntry): Buffer {
   const entry = Buffer.alloc(ENTRY_SIZE);
@@ -83,7 +113,7 @@ export class Manifest {
   /** Like `readFromHost`. */
   static async readFromRepository(repository: Repository, capture: Capture): Promise<Manifest | undefined> {
     const parts: Uint8Array[] = [];
-    await readCopy(repository, copyName(manifestPath(capture.id)), (chunk, at) => {
+    await readCopy(repository, manifestCopy(capture), (chunk, at) => {
       if (at <= maxSizeOf(capture)) parts.push(chunk);
     }).catch(ignoreDamage);
     return Manifest.#verify(parts, capture);
@@ -94,9 +124,21 @@ export class Manifest {
     return hash('sha256', bytes, 'hex') === sha256 ? new Manifest(bytes) : undefined;
   }
 
+  async writeToHost(host: VolumeClient, id: string): Promise<void> {
+    for (let at = 0; at === 0 || at < this.bytes.length; at += BLOCK_SIZE)
+      await host.call('writeManifest', { id, at, data: this.bytes.subarray(at, at + BLOCK_SIZE) });
+  }
+
   *[Symbol.iterator](): Generator<ManifestEntry> {
     for (let at = 0; at < this.bytes.length; at += ENTRY_SIZE)
       yield [this.bytes.readUInt32BE(at), this.#hashAt(at)];
+  }
+
+  /** Returns the distinct hashes, each with the index of one block that has it. */
+  blocks(): Map<string, number> {
+    const found = new Map<string, number>();
+    for (const [index, sha256] of this) if (sha256 !== UNMAPPED) found.set(sha256, index);
+    return found;
   }
 
   get(index: number): string | undefined {

@@ -1,12 +1,13 @@
 /** Captures volumes and snapshots for backups, and drops the captures that are no longer needed. */
 
-import { createHash, hash, randomUUID } from 'node:crypto';
+import { hash, randomUUID } from 'node:crypto';
 import { type Clock, DAY_MS } from '../../core/clock.ts';
 import { accountRegionPrefix } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
 import { TaskQueue } from '../../core/task-queue.ts';
+import { coalesceRuns } from '../../platform/database/coalesce-runs.ts';
 import { ignoreConflict, retryConflicts } from '../../platform/database/conflict.ts';
-import type { Rows } from '../../platform/database/rows-contract.ts';
+import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { joinChanges } from '../../platform/database/table.ts';
 import { backedUpPoolTable, type Disk, findDisk, listDisks } from '../../services/ec2/index.ts';
@@ -17,11 +18,13 @@ import { MAX_PAGE } from '../../volume-host/messages.ts';
 import {
   type Capture,
   captureTable,
-  encodeEntry,
+  type DifferentialCapture,
   ignoreLostOnHost,
+  isDifferential,
   Manifest,
   type ManifestEntry,
 } from './capture.ts';
+import { type ManifestSources, writeManifest } from './write-manifest.ts';
 
 export interface CapturesParts {
   readonly data: string;
@@ -36,7 +39,7 @@ export interface CapturesParts {
 }
 
 export interface Taken {
-  /** They MUST NOT be dropped until the repository has all blocks of the captures that replace them. */
+  /** These full captures MUST NOT be dropped until the repository has all blocks of the captures that replace them. */
   readonly obsolete: readonly Capture[];
   /** The ids of the volumes and snapshots that could not be captured. */
   readonly failed: readonly string[];
@@ -50,57 +53,128 @@ export const listCaptures = async (rows: Pick<Rows, 'scan'>): Promise<readonly C
     (a, b) => a.time - b.time,
   );
 
+/** The captures of one volume, oldest first, and the full one among them that the next is a difference from. */
+interface Earlier {
+  readonly own: readonly Capture[];
+  readonly base: Capture;
+}
+
+export const isHostDown = (error: unknown): boolean =>
+  error instanceof VolumeError && error.code === 'unavailable';
+
 export class Captures {
   readonly #parts: CapturesParts;
+  /** Full captures are taken one at a time. */
   readonly #queue = new TaskQueue();
+  /** The ids of the captures that have an image, and no row yet. */
+  readonly #unfinished = new Set<string>();
 
   constructor(parts: CapturesParts) {
     this.#parts = parts;
   }
 
-  /** Captures whatever has no capture, and each volume whose capture is a day old. With `renew`, that is every volume. */
+  /** See `listCaptures`. */
+  list(): Promise<readonly Capture[]> {
+    return listCaptures(this.#parts.rows);
+  }
+
+  /** Takes a full capture of whatever has none, and of each volume whose last is a day old. With `renew`, that is every volume. */
   take(renew: boolean): Promise<Taken> {
-    const { rows, clock, log } = this.#parts;
+    return this.#take(async ({ kind }, last, isHostUp) =>
+      kind === 'volume'
+        ? renew || this.#parts.clock.now() - last.time >= DAY_MS
+        : renew && isHostUp && !(await this.readManifest(last)),
+    );
+  }
+
+  /** Takes a full capture of whatever has none. */
+  takeMissing(): Promise<Taken> {
+    return this.#take(async () => false);
+  }
+
+  #take(isDue: (disk: Disk, last: Capture, isHostUp: boolean) => Promise<boolean>): Promise<Taken> {
+    const { rows } = this.#parts;
     return this.#queue.run(async () => {
       const all = await listCaptures(rows);
-      const byDisk = new Map(all.map((each) => [each.disk, each]));
-      const byPool = new Map(all.map((each) => [each.pool, each]));
+      const full = all.filter((each) => !isDifferential(each));
+      const byDisk = Map.groupBy(all, ({ disk }) => disk);
+      const byPool = new Map(full.map((each) => [each.pool, each]));
       const current = new Set<Capture | undefined>();
       const [captured, failed]: [string[], string[]] = [[], []];
-      let isHostDown = false;
-      const isDue = async ({ kind }: Disk, last: Capture) =>
-        kind === 'volume'
-          ? renew || clock.now() - last.time >= DAY_MS
-          : renew && !isHostDown && !(await this.readManifest(last));
+      let isHostUp = true;
       for (const disk of (await listDisks(rows)).filter(({ hasContent }) => hasContent)) {
-        const last = byDisk.get(disk.id);
+        const own = byDisk.get(disk.id) ?? [];
+        const last = own.findLast((each) => !isDifferential(each));
         try {
-          if (last && !(await isDue(disk, last))) current.add(last);
+          if (last && !(await isDue(disk, last, isHostUp))) current.add(last);
           // Each attempt would wait for the host, and delay the backup of the keys by that much.
-          else if (isHostDown) throw new VolumeError('unavailable', 'the volume host does not answer');
-          else byPool.set(disk.pool, await this.#capture(disk.id, last ?? byPool.get(disk.pool)));
+          else if (!isHostUp) throw new VolumeError('unavailable', 'the volume host does not answer');
+          else byPool.set(disk.pool, await this.#takeFull(disk, own, byPool.get(disk.pool)));
           captured.push(disk.id);
         } catch (error) {
-          this.#parts.signal.throwIfAborted();
-          isHostDown ||= error instanceof VolumeError && error.code === 'unavailable';
-          if ((await findDisk(rows, accountRegionPrefix(disk) + disk.id)) === undefined) continue;
-          // One damaged volume must not stop the backup of the others, or of the keys.
-          log.error('a volume or snapshot was not captured for the backup', { id: disk.id, error });
+          isHostUp &&= !isHostDown(error);
+          if (!(await this.reportFailure(disk, error))) continue;
           failed.push(disk.id);
           current.add(last);
         }
       }
-      return { obsolete: all.filter((each) => !current.has(each)), failed, captured };
+      return { obsolete: full.filter((each) => !current.has(each)), failed, captured };
     });
   }
 
-  /** Deletes the rows of these captures, or of all. Their images and manifests follow when no backup reads them. */
+  /**
+   * Logs that a capture has failed, because one damaged volume must not stop the backup of the others or of the keys.
+   * Returns false if the disk was deleted meanwhile, and rejects if the server stops.
+   */
+  async reportFailure(disk: Disk, error: unknown): Promise<boolean> {
+    const { rows, log, signal } = this.#parts;
+    signal.throwIfAborted();
+    if ((await findDisk(rows, accountRegionPrefix(disk) + disk.id)) === undefined) return false;
+    log.error('a volume or snapshot was not captured for the backup', { id: disk.id, error });
+    return true;
+  }
+
+  /** Whether the volume may differ from its capture. The host is not asked about a detached one, so that it need not run. */
+  async hasChanged(volume: Disk, capture: Capture): Promise<boolean> {
+    if (volume.attachment === undefined) return volume.version !== capture.detachedVersion;
+    const request = { first: capture.id, second: volume.id, from: 0, limit: 1 };
+    return (await this.#parts.host.call('listChanges', request).catch(ignoreLostOnHost))?.blocks.length !== 0;
+  }
+
+  /**
+   * Takes a differential capture, and passes it to `save`. Its row then replaces those of the volume's earlier differential
+   * captures. Rejects if the base was dropped meanwhile.
+   */
+  async takeDifferential(
+    volume: Disk,
+    { own, base }: Earlier,
+    save: (capture: DifferentialCapture, manifest: Manifest) => Promise<void>,
+  ): Promise<void> {
+    const { rows } = this.#parts;
+    const replaced = own.filter(isDifferential);
+    await this.#freeze(volume, own, { known: replaced.slice(-1), base }, async (frozen, manifest) => {
+      const capture = { ...frozen, base: base.id };
+      await save(capture, manifest);
+      await retryConflicts(async () => {
+        const inserted = await this.#insert(capture);
+        const [stored, ...others] = await Promise.all(
+          [base, ...replaced].map(({ id }) => rows.get(captureTable, id)),
+        );
+        if (stored === undefined) throw new VolumeError('not-found', `${base.id} was dropped`);
+        const deleted = others.flatMap((row) => (row ? captureTable.delete(row) : []));
+        await rows.commit(joinChanges(inserted, deleted));
+      });
+    });
+  }
+
+  /**
+   * Deletes the rows of these captures and of the differences from them, or of all. Their images and manifests follow when
+   * no backup reads them.
+   */
   async drop(captures?: readonly Capture[]): Promise<void> {
     const { rows, log } = this.#parts;
-    await this.#queue.run(async () => {
-      const dropped = captures ?? (await listCaptures(rows));
-      if (dropped.length > 0) await retryConflicts(() => this.#deleteRows(dropped));
-    });
+    const dropped = captures ?? (await this.#queue.run(() => listCaptures(rows)));
+    if (dropped.length > 0) await retryConflicts(() => this.#deleteRows(dropped));
     // After a failure, the next call finds the manifests again.
     this.#removeUnused().catch((error: unknown) => log.warn('a capture was not removed', { error }));
   }
@@ -130,7 +204,7 @@ export class Captures {
     );
     for (const [pool, record] of pools) {
       const all = byPool.get(pool) ?? [];
-      const dropped = all.filter(({ id }) => ids.has(id));
+      const dropped = all.filter(({ id, value }) => ids.has(id) || ids.has(value.base ?? ''));
       const until = dropped.length < all.length ? null : clock.now();
       if (dropped.length > 0)
         await rows.commit(
@@ -139,15 +213,15 @@ export class Captures {
     }
   }
 
-  async #removeUnused(): Promise<void> {
+  readonly #removeUnused = coalesceRuns(async () => {
     const { host, rows, mayRemove } = this.#parts;
-    const unused = await this.#queue.run(() => this.#listUnused());
+    const unused = await this.#listUnused();
     if (unused.length === 0 || !(await mayRemove())) return;
     // Another node may have completed its capture meanwhile. The commit also fails if this node no longer leads.
     for (const id of unused)
       if (await rows.commit(captureTable.expectAbsent(id)).then(() => true, ignoreConflict))
         await host.call('remove', { id });
-  }
+  });
 
   /** Returns the manifests that have no row. A local host is not started just to be asked. */
   async #listUnused(): Promise<readonly string[]> {
@@ -158,65 +232,72 @@ export class Captures {
       ids.push(...page.ids);
       if (page.ids.length < MAX_PAGE) break;
     }
+    // A capture that is not unfinished now has its row by the time that the rows are read.
+    const finished = ids.filter((id) => id.startsWith('backup-') && !this.#unfinished.has(id));
     const kept = new Set((await listCaptures(rows)).map(({ id }) => id));
-    return ids.filter((id) => id.startsWith('backup-') && !kept.has(id));
+    return finished.filter((id) => !kept.has(id));
   }
 
-  async #capture(disk: string, base: Capture | undefined): Promise<Capture> {
-    const { host, rows, clock } = this.#parts;
+  /** `related` is a capture in the same pool, which may share blocks with a disk that has none of its own. */
+  #takeFull(disk: Disk, own: readonly Capture[], related: Capture | undefined): Promise<Capture> {
+    const last = own.at(-1) ?? related;
+    const known = last ? [last, ...own.filter(({ id }) => id === last.base)] : [];
+    return this.#freeze(disk, own, { known }, (capture) =>
+      retryConflicts(async () => void (await this.#parts.rows.commit(await this.#insert(capture)))),
+    );
+  }
+
+  /** The change also writes the row of the pool, so that it conflicts with any deletion of the pool's captures. */
+  async #insert(capture: Capture): Promise<RowsChange> {
+    const { id, pool } = capture;
+    const record = await this.#parts.rows.get(backedUpPoolTable, pool);
+    return joinChanges(
+      captureTable.insert(id, capture),
+      backedUpPoolTable.upsert(pool, record, { until: null }),
+    );
+  }
+
+  /** Makes the image and the manifest of a capture. They are removed again unless `commit` stores its row. */
+  async #freeze(
+    disk: Disk,
+    own: readonly Capture[],
+    sources: ManifestSources,
+    commit: (capture: Capture, manifest: Manifest) => Promise<void>,
+  ): Promise<Capture> {
+    const { host, clock, signal } = this.#parts;
     const id = `backup-${randomUUID()}`;
-    // The manifest comes first, so that `drop` finds the image after a crash.
-    await host.call('writeManifest', { id, at: 0, data: Buffer.alloc(0) });
-    // The newest capture must sort last, even if the clock was set back.
-    const time = Math.max(clock.now(), base?.disk === disk ? base.time + 1 : 0);
-    await host.call('clone', { id, source: disk, frozen: true, size: undefined });
-    const digest = createHash('sha256');
-    let at = 0;
-    for await (const data of this.#manifestPages(id, base)) {
-      digest.update(data);
-      await host.call('writeManifest', { id, at, data });
-      at += data.length;
-    }
-    const { pool, size, encrypted } = await host.call('describe', { id });
-    const capture = { id, disk, time, pool, size, encrypted, sha256: digest.digest('hex') };
-    await retryConflicts(async () => {
-      const record = backedUpPoolTable.upsert(pool, await rows.get(backedUpPoolTable, pool), { until: null });
-      await rows.commit(joinChanges(captureTable.insert(id, capture), record));
-    });
-    return capture;
-  }
-
-  /** The host hashes only the blocks that the image does not share with `base`. */
-  async *#manifestPages(id: string, base: Capture | undefined): AsyncGenerator<Buffer> {
-    const { host } = this.#parts;
-    const known = base && (await this.readManifest(base));
-    for (let from: number | undefined = 0; from !== undefined; ) {
-      const range: { from: number; limit: number } = { from, limit: MAX_PAGE };
-      const { blocks, next } = await host.call('listBlocks', { id, ...range });
-      const before =
-        base && (await host.call('listBlocks', { id: base.id, ...range }).catch(() => undefined));
-      const versions = new Map(before?.blocks.map(({ index, version }) => [index, version]));
-      const entries = await Array.fromAsync(blocks, async ({ index, version }) => {
-        this.#parts.signal.throwIfAborted();
-        const same = versions.get(index) === version ? known?.get(index) : undefined;
-        return encodeEntry([
-          index,
-          same ?? Buffer.from((await host.call('hashStored', { id, index })).sha256).toString('hex'),
-        ]);
-      });
-      yield Buffer.concat(entries);
-      from = next;
+    this.#unfinished.add(id);
+    try {
+      // The manifest comes first, so that `drop` finds the image after a crash.
+      await host.call('writeManifest', { id, at: 0, data: Buffer.alloc(0) });
+      // The newest capture must sort last, even if the clock was set back.
+      const time = Math.max(clock.now(), (own.at(-1)?.time ?? 0) + 1);
+      await host.call('clone', { id, source: disk.id, frozen: true, size: undefined });
+      const { pool, size, encrypted } = await host.call('describe', { id });
+      const manifest = await writeManifest(host, { id, size }, sources, signal);
+      const capture = {
+        ...{ id, disk: disk.id, time, pool, size, encrypted, sha256: hash('sha256', manifest.bytes, 'hex') },
+        ...(disk.kind === 'volume' && !disk.attachment && { detachedVersion: disk.version }),
+      };
+      await commit(capture, manifest);
+      return capture;
+    } finally {
+      this.#unfinished.delete(id);
     }
   }
 }
 
 export type CapturedDisk = Disk & { readonly captured: number | undefined };
 
-/** Returns each volume and snapshot with the time of its oldest capture, since a newer one may still be copied. */
+/** Returns the time of the content that a restore gives to a disk with these captures. A later full one may still be copied. */
+export const savedTime = (own: readonly Capture[] = []): number | undefined =>
+  (own.findLast(isDifferential) ?? own[0])?.time;
+
+/** Returns each volume and snapshot with its `savedTime`. */
 export async function capturedTimes(rows: Rows): Promise<readonly CapturedDisk[]> {
-  const times = new Map((await listCaptures(rows)).toReversed().map(({ disk, time }) => [disk, time]));
+  const byDisk = Map.groupBy(await listCaptures(rows), ({ disk }) => disk);
   return (await listDisks(rows)).flatMap((disk) =>
-    disk.hasContent ? { ...disk, captured: times.get(disk.id) } : [],
+    disk.hasContent ? { ...disk, captured: savedTime(byDisk.get(disk.id)) } : [],
   );
 }
 

@@ -5,6 +5,7 @@ import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts'
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { openUnverifiedRows } from '../../platform/database/sqlite/inspect.ts';
 import { storePath } from '../../platform/files/data-files.ts';
+import { isoTime } from '../../platform/service/operator/shapes.ts';
 import {
   type Disk,
   listDisks,
@@ -14,12 +15,19 @@ import {
 } from '../../services/ec2/index.ts';
 import type { VolumeClient } from '../../volume-host/client.ts';
 import type { VolumeError } from '../../volume-host/errors.ts';
-import { BLOCK_SIZE } from '../../volume-host/layout.ts';
 import { ignoreDamage } from '../errors.ts';
 import { readCopy } from '../repository/copies.ts';
-import { copyName, type Repository } from '../repository/repository.ts';
+import type { Repository } from '../repository/repository.ts';
 import type { PendingRestore } from '../restore/pending-restore.ts';
-import { blockPath, type Capture, captureTable, Manifest } from './capture.ts';
+import {
+  blockCopy,
+  type Capture,
+  captureTable,
+  isDifferential,
+  Manifest,
+  type ManifestEntry,
+  UNMAPPED,
+} from './capture.ts';
 import { listCaptures } from './captures.ts';
 
 export interface RestoredVolumes {
@@ -35,13 +43,18 @@ interface Loaded extends Capture {
   readonly missing: number;
 }
 
-const UNMAPPED = Buffer.alloc(0);
+/** Writing this unmaps a block. */
+const NO_BLOCK = Buffer.alloc(0);
 
-/** Fills the data folder `target`. The rows MUST be in the folder `data` already. */
+/**
+ * Fills the data folder `target`. The rows MUST be in the folder `data` already. `isNewest` returns whether the repository
+ * still has no later point. After one, the server may have removed the differential captures that the rows name.
+ */
 export async function restoreVolumes(
   repository: Repository,
   data: string,
   target: string,
+  isNewest: () => Promise<boolean>,
 ): Promise<RestoredVolumes> {
   using rows = openUnverifiedRows(storePath(data));
   const disks = (await listDisks(rows)).filter(({ hasContent, isPending }) => hasContent || isPending);
@@ -53,6 +66,7 @@ export async function restoreVolumes(
   const wanted = (await listCaptures(rows)).filter(({ disk }) => ids.has(disk));
   const loaded = await Array.fromAsync(loadCaptures(repository, local.client, wanted));
   const byDisk = Map.groupBy(loaded, ({ disk }) => disk);
+  const saved = new Map(wanted.filter(isDifferential).map(({ disk, time }) => [disk, time]));
   for (const disk of disks) {
     const { id, kind, size } = disk;
     const best = bestCapture(disk, byDisk.get(id) ?? []);
@@ -68,6 +82,8 @@ export async function restoreVolumes(
     });
     images.push(id);
     if (kind === 'volume') volumeTimes[id] = best.time;
+    if (best.time < (saved.get(id) ?? 0) && (await isNewest()))
+      losses.push(`the changes of ${id} since ${isoTime(best.time)} are missing or damaged in the backup`);
     if (best.missing > 0)
       losses.push(`${id} lacks ${best.missing} of its blocks of 512 KiB, which now read as zeros`);
   }
@@ -82,49 +98,77 @@ export async function hasDisks(data: string): Promise<boolean> {
   return (await listDisks(rows)).length > 0;
 }
 
-/** The remains of a volume may still be of use, but a snapshot must never change. */
-const bestCapture = ({ kind }: Disk, captures: readonly Loaded[]): Loaded | undefined =>
-  captures.findLast(({ missing }) => missing === 0) ?? (kind === 'volume' ? captures[0] : undefined);
+/** Returns the newest of the most complete. The remains of a volume may still be of use, but a snapshot must never change. */
+function bestCapture({ kind }: Disk, captures: readonly Loaded[]): Loaded | undefined {
+  const [best] = captures.toSorted((a, b) => a.missing - b.missing || b.time - a.time);
+  return kind === 'volume' || best?.missing === 0 ? best : undefined;
+}
 
-/** Writes each capture as its difference from the one before it in its pool, so that they share blocks again. */
+/** Writes each full capture as its difference from the one before it in its pool, so that they share blocks again. */
 async function* loadCaptures(
   repository: Repository,
   host: VolumeClient,
   captures: readonly Capture[],
 ): AsyncGenerator<Loaded> {
-  for (const related of Map.groupBy(captures, ({ pool }) => pool).values()) {
-    let base: { readonly id: string; readonly manifest: Manifest } | undefined;
+  const differences = Map.groupBy(captures, ({ base }) => base);
+  for (const related of Map.groupBy(differences.get(undefined) ?? [], ({ pool }) => pool).values()) {
+    let before: { readonly id: string; readonly manifest: Manifest } | undefined;
     // A clone cannot be smaller than its source.
     for (const capture of related.sort((a, b) => a.size - b.size)) {
-      const { id, size } = capture;
       const manifest = await Manifest.readFromRepository(repository, capture);
       if (manifest === undefined) continue;
-      for (let at = 0; at === 0 || at < manifest.bytes.length; at += BLOCK_SIZE)
-        await host.call('writeManifest', { id, at, data: manifest.bytes.subarray(at, at + BLOCK_SIZE) });
-      await (base
-        ? host.call('clone', { id, source: base.id, frozen: false, size })
-        : host.call('create', capture));
-      let missing = 0;
-      for (const [index] of base?.manifest ?? [])
-        if (manifest.get(index) === undefined) await host.call('writeStored', { id, index, data: UNMAPPED });
-      for (const [index, sha256] of manifest) {
-        if (base?.manifest.get(index) === sha256) continue;
-        const block = await readBlock(repository, sha256);
-        if (block === undefined) missing += 1;
-        await host.call('writeStored', { id, index, data: block ?? UNMAPPED });
-      }
-      await host.call('freeze', { id });
-      if (missing === 0) base = { id, manifest };
+      const blocks = before ? changesBetween(before.manifest, manifest) : manifest;
+      const missing = await loadImage(repository, host, { capture, manifest, source: before?.id, blocks });
+      if (missing === 0) before = { id: capture.id, manifest };
       yield { ...capture, missing };
+      for (const later of differences.get(capture.id) ?? []) {
+        const changes = await Manifest.readFromRepository(repository, later);
+        if (changes === undefined) continue;
+        const image = { capture: later, manifest: changes, source: capture.id, blocks: changes };
+        yield { ...later, missing: missing + (await loadImage(repository, host, image)) };
+      }
     }
   }
 }
 
+function* changesBetween(before: Manifest, after: Manifest): Generator<ManifestEntry> {
+  for (const [index] of before) if (after.get(index) === undefined) yield [index, UNMAPPED];
+  for (const [index, sha256] of after) if (before.get(index) !== sha256) yield [index, sha256];
+}
+
+interface ImageToLoad {
+  readonly capture: Capture;
+  readonly manifest: Manifest;
+  /** The id of the image to start from, and the blocks that differ from it. */
+  readonly source: string | undefined;
+  readonly blocks: Iterable<ManifestEntry>;
+}
+
+/** Returns the number of blocks that the repository lacks. */
+async function loadImage(repository: Repository, host: VolumeClient, image: ImageToLoad): Promise<number> {
+  const { capture, manifest, source, blocks } = image;
+  const { id, size } = capture;
+  await manifest.writeToHost(host, id);
+  await (source ? host.call('clone', { id, source, frozen: false, size }) : host.call('create', capture));
+  let missing = 0;
+  for (const [index, sha256] of blocks) {
+    const block = sha256 === UNMAPPED ? NO_BLOCK : await readBlock(repository, capture, sha256);
+    if (block === undefined) missing += 1;
+    await host.call('writeStored', { id, index, data: block ?? NO_BLOCK });
+  }
+  await host.call('freeze', { id });
+  return missing;
+}
+
 /** XTS detects no tampering, so only this hash, which the row's MAC covers, reveals a replaced block. */
-async function readBlock(repository: Repository, sha256: string): Promise<Buffer | undefined> {
-  let block: Buffer = UNMAPPED;
+async function readBlock(
+  repository: Repository,
+  capture: Capture,
+  sha256: string,
+): Promise<Buffer | undefined> {
+  let block: Buffer = NO_BLOCK;
   // A block fits in one chunk.
-  await readCopy(repository, copyName(blockPath(sha256)), (chunk) => {
+  await readCopy(repository, blockCopy(capture, sha256), (chunk) => {
     block = chunk;
   }).catch(ignoreDamage);
   return hash('sha256', block, 'hex') === sha256 ? block : undefined;

@@ -2,6 +2,7 @@
 
 import type { Archive } from '../repository/archive.ts';
 import type { Point } from '../repository/point.ts';
+import type { VolumeAge } from '../volumes/changes.ts';
 
 export interface BackupState {
   /** Why the repository is not up to date. */
@@ -14,10 +15,26 @@ export interface BackupState {
   };
   /** The number of points and snapshots whose content is still being copied. */
   readonly incomplete: number;
+  /** See `VolumeChanges.oldest`. */
+  readonly volumes?: readonly VolumeAge[];
+}
+
+/** The process that writes the repository can finish its work. Each method rejects with the reason if it cannot. */
+export interface BackupWriter {
+  /** Describes the work that is left, for the operator. */
+  readonly progress: string;
+  /** Resolves when the newest point has every commit and every write to a volume from before this call, with all content. */
+  drain(signal: AbortSignal): Promise<void>;
+  /** Like `drain`, but writes no point of its own. Clients may still be writing, and it leaves less for the later `drain`. */
+  catchUp(signal: AbortSignal): Promise<void>;
+  /** Writes a point with all its content, even while `ContinuousParts.isClosed`. See `Point.isFinal`. */
+  writeLastPoint(isFinal: boolean): Promise<Point>;
 }
 
 export interface Backup {
   readonly state: BackupState;
+  /** Undefined unless this process writes the repository now. */
+  readonly writer: BackupWriter | undefined;
   /** Resolves when the repository has been compared with the server, or has proved unavailable. It can be repeated. */
   start(): Promise<void>;
   stop(): Promise<void>;

@@ -89,9 +89,9 @@ export class ContentWriter {
     if (table.files === 'none') return;
     const stored = decodeRow<object>(raw);
     const row = `${raw.table} ${raw.id}`;
-    if (table.name === captureTable.name) return void this.#captures.push(stored.value as Capture);
     for (const ref of table.files.of(stored.value)) {
-      if (table.name === bundleTable.name)
+      if (table.name === captureTable.name) this.#captures.push(stored.value as Capture);
+      else if (table.name === bundleTable.name)
         await this.#copyFrom(ref.path, row, () => this.#source.tiles.readBundle(stored.value as Bundle));
       else this.#addRef(ref, row);
       if (!ref.isList) continue;

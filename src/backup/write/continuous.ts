@@ -7,12 +7,14 @@ import type { Log } from '../../core/log.ts';
 import { repeat } from '../../core/repeat.ts';
 import { TaskQueue } from '../../core/task-queue.ts';
 import { coalesceRuns } from '../../platform/database/coalesce-runs.ts';
+import type { Term } from '../../platform/database/leader.ts';
 import type { CallProcess } from '../../platform/processes/call-process.ts';
 import { BackupError } from '../errors.ts';
 import { accessThrough, repositoryProcess } from '../repository/access.ts';
 import type { Archive } from '../repository/archive.ts';
 import type { Point } from '../repository/point.ts';
-import type { Backup, BackupState } from './backup.ts';
+import type { Backup, BackupState, BackupWriter } from './backup.ts';
+import { drainingWriter } from './drain.ts';
 import type { BackupSession, SessionParts } from './session.ts';
 import { openSession, readHead } from './session.ts';
 
@@ -30,8 +32,12 @@ export interface ContinuousParts extends SessionParts {
   readonly isDiskNearlyFull: () => boolean;
   /** Called if the server is behind its repository. It MUST stop the server. */
   readonly behind: (error: BackupError) => void;
-  /** On several nodes, see `Term.confirm`. */
-  readonly confirm?: () => Promise<void>;
+  /** How often volumes are captured, in milliseconds. */
+  readonly captureEveryMs: () => number;
+  /** Whether the server is handed over, so that only `writeLastPoint` may write a point. */
+  readonly isClosed: () => boolean;
+  /** On several nodes, the term in which this node writes. */
+  readonly term?: Term;
 }
 
 export class ContinuousBackup implements Backup {
@@ -45,6 +51,9 @@ export class ContinuousBackup implements Backup {
   #stopPolling: (() => void) | undefined;
   #isStopped = false;
   #wantsSnapshot = false;
+  /** Set if the next point is written for `writeLastPoint`. */
+  #wantsLast: { readonly isFinal: boolean } | undefined;
+  #lastCapture = Number.NEGATIVE_INFINITY;
   #nextPoint = 0;
   #nextMaintenance = 0;
   #maintenanceRetryMs = RETRY_MS;
@@ -71,7 +80,22 @@ export class ContinuousBackup implements Backup {
         newest: { time: point.time, staleClusters: point.staleClusters, segment: point.journal.last.first },
       }),
       incomplete: session?.writer.incomplete ?? 0,
+      ...(session && { volumes: session.volumes.oldest }),
     };
+  }
+
+  get writer(): BackupWriter | undefined {
+    if (this.#stopPolling === undefined || this.#isStopped) return undefined;
+    return drainingWriter({
+      session: () => this.#session,
+      open: () => this.#open(),
+      isStalled: () => this.#isStalled,
+      run: (work) => this.#parts.term?.run(work) ?? work(),
+      writePoint: (last) => {
+        this.#wantsLast = last ?? this.#wantsLast;
+        return this.#writePoint();
+      },
+    });
   }
 
   /** Whether calls do not wait, because the repository has failed. */
@@ -88,7 +112,7 @@ export class ContinuousBackup implements Backup {
   }
 
   get #isAvailable(): boolean {
-    return this.#stopPolling !== undefined && !this.#isDown && !this.#isStalled && !this.#isStopped;
+    return this.#stopPolling !== undefined && !this.isDown && !this.#isStopped && !this.#parts.isClosed();
   }
 
   /** Starts writing. Resolves when the repository has been compared with the server, or has proved unavailable. */
@@ -97,7 +121,7 @@ export class ContinuousBackup implements Backup {
     await this.#wait(() => this.#open());
   }
 
-  /** Writes a last point. Content that it lacks is copied after the next start. */
+  /** Writes a last point. Unless the writer was drained, content that it lacks is copied after the next start. */
   async stop(): Promise<void> {
     await Promise.race([this.save(), delay(STALL_MS, undefined, { ref: false })]);
     this.#isStopped = true;
@@ -154,7 +178,7 @@ export class ContinuousBackup implements Backup {
         this.#maintenanceFailure = undefined;
         this.#maintenanceRetryMs = RETRY_MS;
       } catch (error) {
-        if (!this.#isDown && !this.#isStopped) {
+        if (!this.#isDown && !this.#isStopped && !this.#parts.isClosed()) {
           this.#maintenanceFailure = messageOf(error);
           this.#parts.log.error('the backup repository was not pruned', {
             problem: this.#maintenanceFailure,
@@ -180,6 +204,7 @@ export class ContinuousBackup implements Backup {
       this.#session?.writer.releaseDatabase();
       return;
     }
+    if (this.#parts.isClosed()) return;
     // Failures are reported where they occur.
     const now = performance.now();
     if (now >= this.#nextPoint) {
@@ -190,15 +215,33 @@ export class ContinuousBackup implements Backup {
       this.#nextMaintenance = now + MAINTAIN_EVERY_MS;
       this.maintain(false).catch(() => undefined);
     }
+    if (now >= this.#lastCapture + this.#parts.captureEveryMs() && !this.#isDown) {
+      this.#lastCapture = now;
+      void this.#captureVolumes();
+    }
   }
 
-  #write(): Promise<void> {
+  async #captureVolumes(): Promise<void> {
+    const { signal } = this.#abort;
+    try {
+      await (await this.#open()).volumes.round(this.#writePoint);
+    } catch (error) {
+      if (!signal.aborted) this.#parts.log.warn('volumes were not captured for the backup', { error });
+    }
+  }
+
+  async #write(): Promise<void> {
+    const last = this.#wantsLast;
+    this.#wantsLast = undefined;
+    const isClosed = this.#parts.isClosed();
+    // This must fail, because the caller may go on to remove what the last point still needs.
+    if (isClosed && last === undefined) throw new Error('the server is handed over');
     return this.#use(async ({ writer }, signal) => {
       const withSnapshot = this.#wantsSnapshot;
       this.#wantsSnapshot = false;
       this.#nextPoint = performance.now() + POINT_EVERY_MS;
       const saved = this.#parts.beforeCut();
-      await saved(await writer.write(withSnapshot));
+      await saved(await writer.write(withSnapshot, isClosed && last?.isFinal));
       if (signal.aborted) return;
       this.#isDown = false;
       if (this.#failure !== undefined)
@@ -227,7 +270,7 @@ export class ContinuousBackup implements Backup {
     const failed = (error: unknown): void => this.#fail(abort, error);
     this.#opening ??= (async () => {
       try {
-        const access = accessThrough(this.#child, abort.signal, this.#parts.confirm);
+        const access = accessThrough(this.#child, abort.signal, this.#parts.term?.confirm);
         this.#session = await openSession(this.#parts, access, failed);
         // An idle server writes no point, so only this shows whether an outage is over.
         await this.#session.probe();
@@ -247,6 +290,7 @@ export class ContinuousBackup implements Backup {
     this.#abort = new AbortController();
     this.#opening = undefined;
     this.#isDown = true;
+    this.#lastCapture = Number.NEGATIVE_INFINITY;
     this.#nextPoint = performance.now() + RETRY_MS;
     this.#report(messageOf(error));
     if (error instanceof BackupError && error.code === 'behind') this.#parts.behind(error);

@@ -19,7 +19,7 @@ import {
   readRecords,
 } from '../repository/archive.ts';
 import type { Point } from '../repository/point.ts';
-import { outlineOf, rowOfRecord } from '../repository/point.ts';
+import { outlineOf, rowOfRecord, withPending } from '../repository/point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import type { Repository } from '../repository/repository.ts';
 import { endName, numberedName, pointName, putFile, snapshotName } from '../repository/repository.ts';
@@ -140,12 +140,12 @@ export class PointWriter {
     for (const cut of this.#cuts) void this.#release(cut);
   }
 
-  /** Resolves when the current rows are durable in the repository. Calls MUST NOT overlap. */
-  async write(withSnapshot: boolean): Promise<Point> {
+  /** Resolves when the current rows are durable in the repository. Calls MUST NOT overlap. See `Point.isFinal`. */
+  async write(withSnapshot: boolean, isFinal = false): Promise<Point> {
     // The work is registered before the cut, so that no removal after the cut can miss it.
     const background: Promise<unknown>[] = [];
     const written = Promise.resolve().then(() =>
-      this.#write(withSnapshot, (work) => {
+      this.#write(withSnapshot, isFinal, (work) => {
         background.push(work);
         return this.#track(work);
       }),
@@ -154,10 +154,11 @@ export class PointWriter {
     return written;
   }
 
-  async #write(withSnapshot: boolean, inBackground: (work: Promise<void>) => Promise<void>): Promise<Point> {
+  async #write(withSnapshot: boolean, isFinal: boolean, inBackground: <T>(work: Promise<T>) => Promise<T>) {
     const { source, repository, isLone } = this.#parts;
     const before = this.#headOfThisSeal();
-    const { point, ...instant } = await this.#cut(withSnapshot);
+    const { point: described, ...instant } = await this.#cut(withSnapshot);
+    const point: Point = isFinal ? { ...described, isFinal } : described;
     if (this.#isFirstWrite && before?.hasChanges === false) await recopySegments(repository, instant, before);
     this.#isFirstWrite = false;
     if (
@@ -280,8 +281,8 @@ export class PointWriter {
   }
 
   async #isRedundant(point: Point, before: Point): Promise<boolean> {
-    const state = ({ journal, clusters, staleClusters }: Point) =>
-      canonicalJson({ journal, clusters, staleClusters });
+    const state = ({ journal, clusters, staleClusters, isFinal }: Point) =>
+      canonicalJson([journal, clusters, staleClusters, isFinal === true]);
     return (
       state(point) === state(before) &&
       before.pending.length === this.#pending.size &&
@@ -317,11 +318,8 @@ export class PointWriter {
     if (this.head && (await openPoint(repository, this.head.name)).hash !== this.head.hash)
       throw damagedFile(this.head.name);
     await this.#checkNotReplaced(point);
-    this.head = await archive.publish(
-      { ...point, pending: [...this.#pending] },
-      source.authenticator,
-      outlineOf(point),
-    );
+    const summary = withPending(point, this.#pending);
+    this.head = await archive.publish(summary, source.authenticator, outlineOf(point));
     // No later point names the newest one, so only this file shows its loss.
     await putFile(repository, endName(point.number), '');
     await repository.removeEndsBefore(point.number);

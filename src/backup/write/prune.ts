@@ -20,6 +20,7 @@ import {
   startName,
   withoutAlias,
 } from '../repository/repository.ts';
+import { baseOfCopy } from '../volumes/capture.ts';
 import type { PointWriter } from './point-writer.ts';
 import { openAuthentic } from './point-writer.ts';
 import type { BackupSource } from './source.ts';
@@ -54,14 +55,27 @@ export async function listSnapshots(
   return found;
 }
 
+/** Rejects if another writer has added a point. */
+export async function requireSoleWriter(
+  repository: Repository,
+  writer: Pick<PointWriter, 'head'>,
+): Promise<void> {
+  // The head is read last, because this writer may add points meanwhile.
+  const end = (await listNumbered(repository, 'end')).at(-1) ?? '';
+  if (end > endName(writer.head?.summary.number ?? 0)) throw changedPoints();
+}
+
 export class Pruner {
   /** The writer MUST use this access, so that a copy is not removed just as a new point comes to rely on it. */
   readonly repository: RepositoryAccess;
   /** Journal segments that were read once. Each snapshot names all of them again. */
   readonly #intact = new Set<string>();
   #used: Set<number> | undefined;
+  readonly #listBases: () => Promise<ReadonlySet<string>>;
 
-  constructor(repository: RepositoryAccess) {
+  /** `listBases` returns the ids of the captures that the server has now. The differences from them are kept. */
+  constructor(repository: RepositoryAccess, listBases: () => Promise<ReadonlySet<string>>) {
+    this.#listBases = listBases;
     this.repository = {
       ...repository,
       copy: (name, source) => {
@@ -122,13 +136,10 @@ export class Pruner {
     for (const name of indexes)
       for await (const [head] of readRecords(repository, await openArchive(repository, name)))
         if (head[0] === 'file') used.add(fingerprintOf(copyName(head[1])));
-    const isUsed = (name: string): boolean => used.has(fingerprintOf(withoutAlias(name)));
-    const requireSoleWriter = async (): Promise<void> => {
-      // The head is read last, because this writer may add points meanwhile.
-      const end = (await listNumbered(repository, 'end')).at(-1) ?? '';
-      if (end > endName(writer.head?.summary.number ?? 0)) throw changedPoints();
-    };
-    const checks = { requireSoleWriter, isNeeded: isUsed };
+    const bases = await this.#listBases();
+    const isUsed = (name: string): boolean =>
+      used.has(fingerprintOf(withoutAlias(name))) || bases.has(baseOfCopy(name) ?? '');
+    const checks = { requireSoleWriter: () => requireSoleWriter(repository, writer), isNeeded: isUsed };
     const unused: string[] = [];
     for await (const name of listCopies(repository))
       if (!isUsed(name) && unused.push(name) === UNUSED_AT_ONCE)

@@ -19,8 +19,9 @@ import {
   pointNumberOf,
   readIdentity,
 } from '../repository/repository.ts';
+import { VolumeChanges } from '../volumes/changes.ts';
 import { isOfEarlierSeal, openAuthentic, PointWriter } from './point-writer.ts';
-import { type KnownSnapshot, listSnapshots, Pruner } from './prune.ts';
+import { type KnownSnapshot, listSnapshots, Pruner, requireSoleWriter } from './prune.ts';
 import type { BackupSource } from './source.ts';
 
 export interface SessionParts extends RepositoryPlace {
@@ -126,7 +127,7 @@ export async function openSession(
   failed: (error: unknown) => void,
 ) {
   const { source, path, days, guard } = parts;
-  const pruner = new Pruner(access);
+  const pruner = new Pruner(access, async () => new Set((await source.captures.list()).map(({ id }) => id)));
   const { repository } = pruner;
   const { id, head } = await readOwnHead(repository, parts);
   await repository.removeUploads();
@@ -168,6 +169,18 @@ export async function openSession(
     lost,
   });
   writer.resume();
+  const volumes = new VolumeChanges({
+    source,
+    repository,
+    copied: () => writer.copied(),
+    async remove(names) {
+      // Pruning removes them instead, because `rereadRemovals` must not overlap with a removal.
+      if (isSuccessor) return;
+      await repository.removeCopies(names, {
+        requireSoleWriter: () => requireSoleWriter(repository, writer),
+      });
+    },
+  });
 
   /** The points after a missing one cannot be restored until there is a new snapshot. */
   async function hasGapAfter({ number }: Point): Promise<boolean> {
@@ -185,6 +198,7 @@ export async function openSession(
   return {
     id,
     writer,
+    volumes,
     snapshots: () => snapshots,
 
     probe: () => repository.probe(),
@@ -211,12 +225,12 @@ export async function openSession(
         last?.timeline !== source.timeline() ||
         (await hasGapAfter(last)) ||
         Math.abs(time - last.time) >= interval;
-      const { obsolete, failed: unread } = await source.captures.take(isDue);
+      const { obsolete, failed } = await source.captures.take(isDue);
       if (obsolete.length > 0) {
         await writePoint(false);
         await writer.copied();
       }
-      await source.captures.drop(obsolete);
+      const unread = [...failed, ...(await volumes.replace(obsolete, () => writePoint(false)))];
       if (isDue) {
         hasLostContent = false;
         await writePoint(true);

@@ -29,7 +29,7 @@ export interface BackupSource extends Tables {
   readonly authenticator: RowAuthenticator;
   readonly domain: Pick<Domain, 'inForce'>;
   readonly clusters: Pick<ClusterImages, 'take'>;
-  readonly captures: Pick<Captures, 'take' | 'drop' | 'readManifest' | 'readBlock'>;
+  readonly captures: Captures;
   readonly tiles: Pick<Tiles, 'readBundle'>;
   /** Where the content of objects is, unless it is in the data folder. */
   readonly bucket?: Pick<ContentBucket, 'locate'> | undefined;

@@ -94,6 +94,7 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
         pendingRestore,
         losses,
         lastComplete,
+        isFinal = false,
         volumeTimes = {},
         keepsVolumeHost,
       } = await restoreBackup({
@@ -123,6 +124,7 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
       }));
       for (const { VolumeId, RestoredTo } of json ? [] : Volumes)
         print(`${printable(VolumeId)} is detached, and has its content of ${RestoredTo}.`);
+      if (isFinal && !json) print('The old server was handed over at this point, and left nothing behind.');
       if (keepsVolumeHost)
         printNotice(
           'Volumes and snapshots stay on their host. If that is lost, restore again with --volume-data, into another database.',
@@ -133,6 +135,7 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
           Data: data,
           RestoredTo: isoTime(pendingRestore.time),
           Rollback: pendingRestore.newestPoint === null,
+          Final: isFinal,
           Losses: losses,
           Volumes,
         });

@@ -1,5 +1,6 @@
 /** Starts the parts of the front in the order of their dependencies, and closes them in reverse. */
 
+import type { CleanStop } from '../../backup/stop/clean-stop.ts';
 import { systemClock } from '../../core/clock.ts';
 import type { Log } from '../../core/log.ts';
 import type { HsmHosts } from '../../hsm-host/hosts.ts';
@@ -35,15 +36,18 @@ export interface Siblings {
 export class Front {
   readonly addresses: Addresses;
   readonly #listeners: readonly HttpListener[];
+  readonly #cleanStop: CleanStop;
   readonly #closing: AsyncDisposableStack;
 
   private constructor(
     addresses: Addresses,
     listeners: readonly HttpListener[],
+    cleanStop: CleanStop,
     closing: AsyncDisposableStack,
   ) {
     this.addresses = addresses;
     this.#listeners = listeners;
+    this.#cleanStop = cleanStop;
     this.#closing = closing;
   }
 
@@ -95,11 +99,10 @@ export class Front {
     const open = { ...opening, ...storage, ...unsealed, settings: live.current };
     closing.defer(() => saveRowStates(open));
     const joined = await joinNodes(open);
-    const { addresses, listeners } = await startListening(
-      await startServices({ ...open, joined }, hsmHost, volumeHost),
-    );
+    const serving = await startServices({ ...open, joined }, hsmHost, volumeHost);
+    const { addresses, listeners } = await startListening(serving);
     watchRows(open);
-    return new Front(addresses, listeners, closing.move());
+    return new Front(addresses, listeners, serving.backups.cleanStop, closing.move());
   }
 
   /** Stops listening, and answers pending requests for at most `graceMs`. */
@@ -107,9 +110,16 @@ export class Front {
     await Promise.all(this.#listeners.map((listener) => listener.drain(graceMs)));
   }
 
-  /** Drains, then closes everything. */
-  async stop(graceMs: number): Promise<void> {
+  /** Drains, then closes everything. The next front continues the backup. */
+  async close(graceMs: number): Promise<void> {
     await this.drain(graceMs);
     await this.#closing.disposeAsync();
+  }
+
+  /** Like `close`, but completes the backup. Returns why the repository still lacks something, if it does. */
+  async stop(graceMs: number): Promise<string | undefined> {
+    await this.#cleanStop.begin();
+    await this.close(graceMs);
+    return this.#cleanStop.problem;
   }
 }

@@ -1,6 +1,7 @@
 /** Builds the pipeline that all listeners share. */
 
 import type { Suspension } from '../../backup/restore/suspension.ts';
+import type { HandOver } from '../../backup/stop/hand-over.ts';
 import type { Call } from '../../core/call.ts';
 import { requireAllowedWhileHeld } from '../../log/operations/refused-rows.ts';
 import { addressMatcher, clientOf } from '../../platform/api/http/trusted-proxies.ts';
@@ -19,7 +20,7 @@ import { getBucket } from '../../services/s3/index.ts';
 import type { JoinedFront, JoinedNode } from './node.ts';
 
 /** `authorizer` and `catchUp` are also needed by services, and `freeSpace` measures what is left for the journal. */
-export async function openPipeline(front: JoinedFront, suspension: Suspension) {
+export async function openPipeline(front: JoinedFront, suspension: Suspension, handOver: HandOver) {
   const { settings, live, log, clock, closing, postgres, rows, events, commits, freshRows, joined } = front;
   const authorizer = suspension.guard(new PolicyAuthorizer(rows));
   const databaseSpace =
@@ -56,10 +57,13 @@ export async function openPipeline(front: JoinedFront, suspension: Suspension) {
     authorizer,
     log,
     beforeResolve(call) {
+      handOver.check(call);
       if (freshRows.mode === 'held') requireAllowedWhileHeld(call);
       return (joined && requireRightClock(call, joined)) ?? suspension.check(call);
     },
-    beforeAnswer: commits.beforeAnswer,
+    // A call that began before a hand-over may have committed after the last point.
+    beforeAnswer: (call) =>
+      commits.beforeAnswer(call)?.then(() => handOver.check(call)) ?? handOver.check(call),
     clientOf: clientOf(addressMatcher(settings.trustedProxies)),
   });
   return { pipeline, authorizer, budget, ledger, catchUp, databaseSpace, freeSpace: measure };

@@ -4,6 +4,7 @@ import { Activation } from '../../backup/restore/activation.ts';
 import { endRestore, finishRestore } from '../../backup/restore/finish.ts';
 import { isRestoredCopy, Suspension } from '../../backup/restore/suspension.ts';
 import { bindBackup } from '../../backup/start.ts';
+import { HandOver } from '../../backup/stop/hand-over.ts';
 import type { HsmHosts } from '../../hsm-host/hosts.ts';
 import { hasRefusedRows } from '../../log/operations/refused-rows.ts';
 import { openServerTree } from '../../log/tree/open.ts';
@@ -20,6 +21,7 @@ import type { SharedPlatform } from '../../platform/service/platform.ts';
 import { jobsOf } from '../../platform/service/subsystem.ts';
 import { startSeal } from '../../seal/index.ts';
 import { cloudHsmService } from '../../services/cloudhsm/index.ts';
+import { ec2Service } from '../../services/ec2/index.ts';
 import { services } from '../../services/index.ts';
 import { kmsService } from '../../services/kms/index.ts';
 import type { VolumeClient } from '../../volume-host/client.ts';
@@ -42,7 +44,9 @@ export async function startServices(front: JoinedFront, hsmHost: HsmHosts, local
     // The journal was opened with the given retention, before the approved or shared one was known.
     live.own.journalRetentionDays !== live.current.journalRetentionDays ||
     (await base.guard.check(front.clock.now())) !== undefined;
-  const backup = await bindBackup({ ...base, host, clusters: (await host.use(cloudHsmService)).images });
+  const { images: clusters } = await host.use(cloudHsmService);
+  const { attachments } = await host.use(ec2Service);
+  const backup = await bindBackup({ ...base, host, clusters, attachments });
   const identity = await identityForHosts(settings, rows);
   const outside = { backup, openHosts: () => base.openHosts(identity) };
   const backups = { ...backup, goLive: () => activation.activate(outside) };
@@ -84,11 +88,13 @@ async function openBase(front: JoinedFront, suspension: Suspension, hosts: Retur
     log.warn(event, facts),
   );
   const { lastTimeFound } = audit;
+  const handOver = await HandOver.open(rows, settings.backup);
   return {
     ...front,
     ...hosts,
-    ...(await openPipeline(front, suspension)),
+    ...(await openPipeline(front, suspension, handOver)),
     suspension,
+    handOver,
     erase: eraser.erase,
     erasureProblem: eraser.problem,
     guard: new ClockGuard({ rows, lastTime: () => lastTimeFound }),

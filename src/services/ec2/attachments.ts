@@ -41,6 +41,9 @@ export class Attachments {
   readonly #failures = new Map<string, string>();
   /** The slot of each AttachVolume that is running. */
   readonly #reserved = new Set<string>();
+  /** The requests for exports that the host has not answered yet. */
+  readonly #exporting = new Set<Promise<unknown>>();
+  #isPaused = false;
   #incompleteRuns = 0;
   #timer: NodeJS.Timeout | undefined;
   #term: Term | undefined;
@@ -73,6 +76,28 @@ export class Attachments {
       this.#failures.clear();
       clearTimeout(this.#timer);
     };
+  }
+
+  /** Makes this node export nothing until `resume`. Resolves when none of its requests can still begin an export. */
+  async pause(): Promise<void> {
+    this.#isPaused = true;
+    await Promise.allSettled(this.#exporting);
+  }
+
+  /** Ends all exports, so that no volume changes. Every node MUST have paused. The attachments stay in the rows. */
+  async disconnect(): Promise<void> {
+    const { rows, volumeHost } = this.#platform;
+    const isDue = async (): Promise<boolean> => {
+      await this.#term?.confirm();
+      return this.#isPaused;
+    };
+    if ((await rows.count(deviceTable, '')) > 0) await volumeHost.callIf(isDue, 'disconnect', {});
+  }
+
+  resume(): void {
+    if (!this.#isPaused) return;
+    this.#isPaused = false;
+    void this.reconcile();
   }
 
   /**
@@ -125,12 +150,9 @@ export class Attachments {
     // Without its source, the copy of a former leader cannot refill blocks that the client has trimmed.
     if (peers !== undefined) await volumeHost.call('remove', { id: sourceImageOf(id) });
     // A host that has restarted does not know which attachments have ended, or which keys were revoked.
-    const address = await volumeHost.callIf(isDue, 'attach', {
-      id,
-      attachment: attachment.id,
-      key,
-      holders,
-    });
+    const address = await this.#unlessPaused(() =>
+      volumeHost.callIf(isDue, 'attach', { id, attachment: attachment.id, key, holders }),
+    );
     if (address === undefined || !(await findCurrent())) {
       await volumeHost.call('detach', { attachment: attachment.id });
       throw new VolumeError('state', 'the attachment has ended');
@@ -142,6 +164,13 @@ export class Attachments {
   /** Returns one pre-shared key of an attachment. */
   async presharedKey(attachment: Attachment, number: number, key: Uint8Array | undefined): Promise<Buffer> {
     return presharedKeyOf(key ?? (await this.#secretOf(attachment)), attachment, number);
+  }
+
+  async #unlessPaused<T>(request: () => Promise<T>): Promise<T> {
+    if (this.#isPaused) throw new VolumeError('unavailable', 'the server is stopping or handed over');
+    const running = request();
+    this.#exporting.add(running);
+    return running.finally(() => this.#exporting.delete(running));
   }
 
   /**
@@ -205,7 +234,7 @@ export class Attachments {
   readonly reconcile: () => Promise<void> = coalesceRuns(async () => {
     clearTimeout(this.#timer);
     const term = this.#term;
-    if (term === undefined) return;
+    if (term === undefined || this.#isPaused) return;
     const isComplete = await term
       .run(() => this.#compare(term))
       .catch((error: unknown) => {

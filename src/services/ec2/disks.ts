@@ -20,6 +20,8 @@ export interface Disk
   extends Pick<ImageRecord, 'id' | 'account' | 'region' | 'pool' | 'created' | 'dataKey' | 'earlier'> {
   readonly kind: 'volume' | 'snapshot';
   readonly arn: string;
+  /** The version of its row. */
+  readonly version: number;
   /** In bytes. */
   readonly size: number;
   readonly hasContent: boolean;
@@ -31,9 +33,10 @@ export interface Disk
 type Either = ImageRecord & Partial<VolumeRecord & SnapshotRecord>;
 const tables = [volumeTable.as<Either>(), snapshotTable.as<Either>()];
 
-const diskOf = ({ tags: _, ...row }: Either): Disk => ({
+const diskOf = ({ value: { tags: _, ...row }, version }: Stored<Either>): Disk => ({
   sharedWith: [],
   ...row,
+  version,
   kind: row.id.startsWith('snap-') ? 'snapshot' : 'volume',
   arn: arnOf(row),
   size: row.size * GIB,
@@ -44,8 +47,7 @@ const diskOf = ({ tags: _, ...row }: Either): Disk => ({
 /** Returns the volumes and snapshots whose row ids begin with `prefix`. */
 export async function listDisks(rows: Pick<Rows, 'scan'>, prefix = ''): Promise<readonly Disk[]> {
   const found: Disk[] = [];
-  for (const table of tables)
-    for await (const { value } of scanAll(rows, table, prefix)) found.push(diskOf(value));
+  for (const table of tables) for await (const row of scanAll(rows, table, prefix)) found.push(diskOf(row));
   return found;
 }
 
@@ -57,7 +59,7 @@ export async function findDisk(rows: Rows, name: string): Promise<Disk | undefin
   if (at === undefined && !/^[0-9]/.test(name))
     return (await listDisks(rows)).find((disk) => disk.id === name || disk.arn === name);
   const found = await rows.get(resourceOf(id).table, at ? rowId(at, id) : name);
-  return found && diskOf(found.value);
+  return found && diskOf(found);
 }
 
 /**

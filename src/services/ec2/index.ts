@@ -67,6 +67,7 @@ export const ec2Service = defineService({
 
 // What other folders may use.
 
+export type { Attachments } from './attachments.ts';
 export { release, scheduleFor, Undo } from './cleanup.ts';
 export { claimToken } from './client-token.ts';
 export { getVolumeConnection, revokeVolumeConnection } from './connection.ts';

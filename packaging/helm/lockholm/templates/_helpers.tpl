@@ -29,6 +29,7 @@ data: /data/node
 listen: 0.0.0.0:4566
 admin-listen: 0.0.0.0:4568
 drain-timeout: {{ .Values.shutdown.drainSeconds }}
+backup-stop-timeout: {{ .Values.shutdown.backupSeconds }}
 {{- if .Values.tls.secret }}
 tls-cert: /secrets/tls/tls.crt
 tls-key: /secrets/tls/tls.key

@@ -29,7 +29,7 @@ spec:
       automountServiceAccountToken: false
       # Kubernetes would add variables such as LOCKHOLM_PORT, which look like settings.
       enableServiceLinks: false
-      terminationGracePeriodSeconds: {{ add .Values.shutdown.delaySeconds .Values.shutdown.drainSeconds 10 }}
+      terminationGracePeriodSeconds: {{ add .Values.shutdown.delaySeconds .Values.shutdown.drainSeconds .Values.shutdown.backupSeconds 10 }}
       imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
       nodeSelector: {{ toJson .Values.nodeSelector }}
       tolerations: {{ toJson .Values.tolerations }}

@@ -1,0 +1,43 @@
+/** Checks the differential captures of the newest point. No content index names them, so they are found by their rows. */
+
+import { decodeRow } from '../../platform/database/row-content.ts';
+import { collectDamage, damagedFile, ignoreDamage } from '../errors.ts';
+import { openArchive, readRecords } from '../repository/archive.ts';
+import { readCopy } from '../repository/copies.ts';
+import { type Point, rowOfRecord } from '../repository/point.ts';
+import { pointName, type Repository } from '../repository/repository.ts';
+import { planRestore } from '../restore/plan.ts';
+import { blockCopy, type Capture, captureTable, isDifferential, Manifest, manifestCopy } from './capture.ts';
+
+/** Returns the damage. A running server removes a capture after a later point, and its manifest first. */
+export async function verifyChanges(repository: Repository, head: Point): Promise<readonly string[]> {
+  // A lone snapshot has a new full capture of each volume.
+  const captures = head.isLone ? [] : await readCaptures(repository).catch(ignoreDamage);
+  const damage: string[] = [];
+  for (const capture of captures?.filter(isDifferential) ?? []) {
+    const found: string[] = [];
+    const collect = collectDamage(found);
+    const manifest = await Manifest.readFromRepository(repository, capture);
+    if (manifest === undefined) collect(damagedFile(manifestCopy(capture)));
+    for (const sha256 of manifest?.blocks().keys() ?? [])
+      await readCopy(repository, blockCopy(capture, sha256)).catch(collect);
+    const isReplaced =
+      (await repository.size(pointName(head.number + 1))) !== undefined &&
+      (await Manifest.readFromRepository(repository, capture)) === undefined;
+    if (!isReplaced) damage.push(...found);
+  }
+  return damage;
+}
+
+async function readCaptures(repository: Repository): Promise<readonly Capture[]> {
+  const { snapshot, changes } = await planRestore(repository);
+  const captures = new Map<string, Capture>();
+  for (const { name } of [snapshot, ...changes])
+    for await (const [head, body] of readRecords(repository, await openArchive(repository, name))) {
+      if (head[0] !== 'row' || head[1] !== captureTable.name) continue;
+      const row = rowOfRecord(head, body);
+      if (row.version === 0) captures.delete(row.id);
+      else captures.set(row.id, decodeRow<Capture>(row).value);
+    }
+  return [...captures.values()];
+}

@@ -1,0 +1,92 @@
+/** Finishes the work of the continuous backup, for a stop or a hand-over. */
+
+import { assertDefined } from '../../core/ids.ts';
+import { repeat } from '../../core/repeat.ts';
+import { BLOCK_SIZE } from '../../volume-host/layout.ts';
+import { BackupError } from '../errors.ts';
+import type { Point } from '../repository/point.ts';
+import type { BackupWriter } from './backup.ts';
+import type { BackupSession } from './session.ts';
+
+export interface DrainParts {
+  /** Returns the last session that was opened. */
+  session(): BackupSession | undefined;
+  /** Returns the current session. After a failure, it opens another. */
+  open(): Promise<BackupSession>;
+  isStalled(): boolean;
+  /** See `Term.run`. */
+  run<T>(work: () => Promise<T>): Promise<T>;
+  writePoint(last?: { readonly isFinal: boolean }): Promise<void>;
+}
+
+const POLL_MS = 250;
+
+export function drainingWriter(parts: DrainParts): BackupWriter {
+  /** Only the wait ends with a stall or the signal. The work continues, as it would without this call. */
+  async function watch<T>(work: (session: BackupSession) => Promise<T>, signal?: AbortSignal): Promise<T> {
+    const givenUp = Promise.withResolvers<never>();
+    const stopWatching = repeat(POLL_MS, () => {
+      if (signal?.aborted)
+        givenUp.reject(new BackupError('unavailable', `the time ran out while ${progress()}`));
+      if (parts.isStalled())
+        givenUp.reject(new BackupError('unavailable', 'the repository does not respond'));
+    });
+    return Promise.race([parts.run(() => parts.open().then(work)), givenUp.promise]).finally(stopWatching);
+  }
+
+  async function captureVolumes({ volumes }: BackupSession): Promise<void> {
+    const failed = await volumes.drain(() => parts.writePoint());
+    if (failed.length > 0)
+      throw new BackupError('unavailable', `${failed.join(', ')} could not be captured, as the log explains`);
+  }
+
+  /** Writes a point, and waits for its content. If that took long, the point names it as pending, and another follows. */
+  async function writeWithContent(
+    { writer }: BackupSession,
+    last?: { readonly isFinal: boolean },
+  ): Promise<Point> {
+    async function write(): Promise<Point> {
+      await parts.writePoint(last);
+      if ((await parts.open()).writer !== writer)
+        throw new BackupError('unavailable', 'the repository has failed');
+      return assertDefined(writer.head, 'point').summary;
+    }
+    const point = await write();
+    return point.pending.length === 0 ? point : writer.copied().then(write);
+  }
+
+  /** Jobs may add content while the earlier content is copied. */
+  async function writeLastPoint(session: BackupSession, isFinal: boolean): Promise<Point> {
+    const point = await writeWithContent(session, { isFinal });
+    return point.pending.length === 0 ? point : writeLastPoint(session, isFinal);
+  }
+
+  function progress(): string {
+    const session = parts.session();
+    const { volumes = 0, blocks = 0 } = session?.volumes.progress ?? {};
+    const points = session?.writer.incomplete ?? 0;
+    const work = [
+      ...(volumes > 0
+        ? [`capturing ${counted(volumes, 'volume')} (${(blocks * BLOCK_SIZE) / 2 ** 20} MiB copied)`]
+        : []),
+      ...(points > 0 ? [`copying the content of ${counted(points, 'point')}`] : []),
+    ];
+    return work.join(' and ') || 'capturing new volumes and writing a point';
+  }
+
+  return {
+    get progress() {
+      return progress();
+    },
+    catchUp: (signal) =>
+      watch((session) => captureVolumes(session).then(() => session.writer.copied()), signal),
+    drain: (signal) =>
+      watch(async (session) => {
+        // A volume that cannot be captured must not keep the objects from the repository.
+        await captureVolumes(session).finally(() => writeWithContent(session));
+      }, signal),
+    writeLastPoint: (isFinal) => watch((session) => writeLastPoint(session, isFinal)),
+  };
+}
+
+const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`;

@@ -1,0 +1,80 @@
+import { setTimeout as delay } from 'node:timers/promises';
+import { type Command, InvalidArgumentError } from 'commander';
+import { printable } from '../../core/printable.ts';
+import { EXIT_INCOMPLETE, Failure } from '../failure.ts';
+import { callOperator } from '../operator-client.ts';
+import { print, printJson, printNotice, quoteForShell } from '../output.ts';
+import { addServerOptions } from '../program.ts';
+import { progressLine } from '../progress.ts';
+
+interface Options {
+  readonly data: string;
+  readonly timeout: number;
+  readonly cancel?: boolean;
+  readonly json?: boolean;
+}
+
+const POLL_MS = 250;
+/** The server reports its own time limit, so the command waits a little longer. */
+const EXTRA_MS = 10_000;
+
+export function registerHandOver(backup: Command): void {
+  const command = backup
+    .command('hand-over')
+    .description(
+      'before a move: make all nodes refuse calls, and end the repository with a point that lacks nothing',
+    )
+    .option('--timeout <seconds>', 'fail, and serve again, if the backup takes longer', parseSeconds, 3600)
+    .option('--cancel', 'serve again, unless a successor was promoted')
+    .addHelpText('after', '\nExit code 3: handed over, but something is missing: standard error names it.');
+  addServerOptions(command).action((options: Options) =>
+    options.cancel ? cancel(options) : handOver(options),
+  );
+}
+
+async function handOver(options: Options): Promise<void> {
+  const { data, timeout, json } = options;
+  await callOperator(data, 'BeginHandOver', { Seconds: timeout });
+  const { Stage, Detail, Losses, LastPoint } = await waitWhile(['draining', 'closing'], options);
+  if (Stage !== 'done')
+    throw new Failure(
+      `The hand-over has failed: ${Stage === 'failed' ? Detail : 'it was cancelled'}. The server serves again.`,
+    );
+  for (const loss of Losses) printNotice(`NOT BACKED UP: ${printable(loss)}`);
+  if (Losses.length > 0) process.exitCode = EXIT_INCOMPLETE;
+  if (json) return printJson({ LastPoint, Final: Losses.length === 0, Losses });
+  print(`The last point is of ${LastPoint}, and ${Losses.length === 0 ? 'lacks nothing' : 'is INCOMPLETE'}.`);
+  print('The server now refuses all calls, also after a restart. Stop it, and restore the repository.');
+  print(`To use it again instead: lockholm backup hand-over --cancel --data ${quoteForShell(data)}`);
+}
+
+async function cancel(options: Options): Promise<void> {
+  await callOperator(options.data, 'CancelHandOver', {});
+  await waitWhile(['resuming'], options);
+  if (options.json) printJson({});
+  else print('The server serves again.');
+}
+
+/** Returns the state that follows these stages. */
+async function waitWhile(stages: readonly string[], { data, timeout }: Options) {
+  const line = progressLine();
+  const end = performance.now() + timeout * 1000 + EXTRA_MS;
+  try {
+    for (; ; await delay(POLL_MS)) {
+      const state = await callOperator(data, 'DescribeHandOver', {});
+      if (!stages.includes(state.Stage)) return state;
+      if (performance.now() > end)
+        throw new Failure(
+          `The server still refuses calls, and keeps trying: ${state.Detail}. Run this command again.`,
+        );
+      line.show(printable(state.Detail));
+    }
+  } finally {
+    line.end();
+  }
+}
+
+function parseSeconds(given: string): number {
+  if (/^[1-9]\d{0,5}$/.test(given)) return Number(given);
+  throw new InvalidArgumentError('Give a number of seconds.');
+}
