@@ -21,6 +21,7 @@ test('on a full disk, calls fail, the health check explains why, and freeing spa
   assert.deepEqual(seen, {
     grown: 0,
     whileFull: [503, 'the journal cannot be written'],
+    onlyUsesKey: true,
     recovers: true,
     worksAgain: true,
     healthyInTheEnd: true,

@@ -57,7 +57,7 @@ export function ledgerSuite(name: string, open: () => Promise<OpenStore>): void 
       assert.deepEqual(await usage(B), []);
     });
 
-    it('is corrected once by concurrent recounts, while other commits go on', async () => {
+    it('is corrected once by concurrent recounts, while other commits continue', async () => {
       await rows.commit(untypedTable('note').insert(`${B}/uncharged`, { text: 'schlüssel 🔑' }));
       await countIfNew(parts);
       assert.deepEqual(await usage(B), []);

@@ -1,11 +1,10 @@
 /** Decides whether an account may grow: docs/decisions/ledger.md. */
 
-import type { AtLimit } from '../../core/call.ts';
+import type { AtLimit, Call, Service } from '../../core/call.ts';
 import { CodedError } from '../../core/errors.ts';
 import type { Account } from '../auth/accounts.ts';
 import { bytesOf } from '../database/charges.ts';
 import type { Amounts } from '../database/contract.ts';
-import type { PipelineCall } from './call.ts';
 
 /** `limit`: the account has reached one of its limits. `full`: only the reserve of the disk is left. */
 export class QuotaError extends CodedError<'limit' | 'full'> {
@@ -42,7 +41,7 @@ export function limitsOf({ account, isAlone }: Pick<Standing, 'account' | 'isAlo
   return { bytes: storageLimit ?? Number.POSITIVE_INFINITY, processes: hsmLimit ?? Number.POSITIVE_INFINITY };
 }
 
-const ADVICE = 'Delete what it no longer needs, or ask the operator to raise the limit.';
+const ADVICE = 'Delete unused resources, or ask the operator to raise the limit.';
 
 /** Returns why an account may not grow, or undefined if it may. `needed` is the room that the change's rows need. */
 export function refusalOf(
@@ -59,7 +58,7 @@ export function refusalOf(
   if (needed > room)
     return [
       'full',
-      'The storage of the server is full. Delete what is no longer needed, or ask the operator for space.',
+      'The storage of the server is full. Delete unused resources, or ask the operator for space.',
     ];
   if (bytes !== 'share') return undefined;
   const held = used.rowBytes + (hasContentOnDisk ? used.contentBytes + reserved : 0);
@@ -77,9 +76,12 @@ export function refusalOf(
 const REMOVAL = /^(?:Abort|Delete|Detach|Disable|Disconnect|Remove|Reset|Retire|Revoke|Untag)/;
 
 /** Returns how a call is treated if it adds to an account that is at a limit. */
-export function atLimitOf({ bound, operation, caller, isInternal }: PipelineCall): AtLimit {
+export function atLimitOf(
+  service: Service,
+  { operation, caller, isInternal }: Pick<Call, 'operation' | 'caller'> & { readonly isInternal: boolean },
+): AtLimit {
   if (caller.type === 'Operator') return 'allowed';
-  const declared = bound.service.atLimit?.[operation] ?? (REMOVAL.test(operation) ? 'allowed' : 'refused');
+  const declared = service.atLimit?.[operation] ?? (REMOVAL.test(operation) ? 'allowed' : 'refused');
   if (declared !== 'internal') return declared;
   return isInternal ? 'allowed' : 'refused';
 }

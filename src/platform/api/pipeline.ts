@@ -314,7 +314,8 @@ export class Pipeline {
     if ((await this.#queues.take(call.held, change)) && call.repeatable) throw new Waited();
     const event = this.#parts.encodeEvent(eventFacts(call));
     const { rows, ledger } = this.#parts;
-    await (ledger?.commit({ ...change, event }, atLimitOf(call)) ?? rows.commit({ ...change, event }));
+    await (ledger?.commit({ ...change, event }, atLimitOf(call.bound.service, call)) ??
+      rows.commit({ ...change, event }));
     return event;
   };
 

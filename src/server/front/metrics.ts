@@ -202,11 +202,11 @@ export function startMetrics(server: MonitoredFront): () => Promise<Registry> {
 }
 
 /** Most metrics come from the state that the monitor reads for its detectors. */
-async function inspect({ monitor, host, store }: MonitoredFront) {
+async function inspect({ monitor, host, store, catchUp }: MonitoredFront) {
   return {
     problems: await monitor.inspect(),
-    // An outage of the database is among the problems, which must still be reported.
-    usage: await store.usage().catch(() => []),
+    // An outage of the database is among the problems, which must be reported without a wait.
+    usage: catchUp?.problem === undefined ? await store.usage().catch(() => []) : [],
     kms: await host.use(kmsService),
     state: {
       seal: monitor.stateOf(sealProblems),

@@ -4,7 +4,7 @@
  */
 import { rmSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
-import { KMS, KMSServiceException } from '@aws-sdk/client-kms';
+import { KMS, KMSServiceException, LimitExceededException } from '@aws-sdk/client-kms';
 import { callOperator } from '../../../src/cli/operator-client.ts';
 import { readCredentials } from '../../clients/environment.ts';
 import { startServer } from '../../support/server.ts';
@@ -19,6 +19,7 @@ const TRIES = 150;
 const LITTLE = 2 * 1024 * 1024;
 
 const statuses = new Map<string, number>();
+const overQuota = new Set<number>();
 const acknowledged: string[] = [];
 const ciphertexts: (Uint8Array | undefined)[] = [];
 let kms: KMS;
@@ -34,7 +35,9 @@ async function attempt(number: number): Promise<boolean> {
     return true;
   } catch (error) {
     const status = error instanceof KMSServiceException ? error.$metadata.httpStatusCode : String(error);
-    statuses.set(String(status), (statuses.get(String(status)) ?? 0) + 1);
+    // The key still works, and the rest of the disk is reserved for that.
+    if (error instanceof LimitExceededException) overQuota.add(number);
+    else statuses.set(String(status), (statuses.get(String(status)) ?? 0) + 1);
     return false;
   }
 }
@@ -71,7 +74,7 @@ try {
   const grown = acknowledged.length - before;
   const toldWhileFull = await refusalOfStatus();
   truncateSync(ballast, statSync(ballast).size - LITTLE);
-  await eventually(() => attempt(299));
+  const onlyUsesKey = await eventually(async () => !(await attempt(299)) && overQuota.has(299));
   const withLittleRoom = await health(endpoint);
   const { DiskProblem: diskProblem } = await callOperator(data, 'GetStatus', {});
   rmSync(ballast);
@@ -109,6 +112,7 @@ try {
       whileFull,
       toldWhileFull,
       withLittleRoom,
+      onlyUsesKey,
       diskProblem,
       recovers,
       worksAgain,
