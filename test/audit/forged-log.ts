@@ -42,7 +42,7 @@ export const signedAs = (names: readonly string[], signatures: readonly string[]
 export function approvalBy(names: readonly string[], more: Partial<Statement> = {}) {
   const statement: Statement = {
     ...{ v: 1, server: SERVER, log: LOG, id: randomUUID(), action: 'seal', operation: 'RotateSeal' },
-    ...{ input: {}, effects: ['Rotate.'], requester: 'ana', reason: 'a test' },
+    ...{ input: {}, effects: [`Act on account ${ACCOUNT}.`], requester: 'ana', reason: 'a test' },
     ...{ notAfter: '2026-01-02T00:00:00Z', rules: nameOf(rules), ...more },
   };
   const { signatures } = signedBy({ statement, signatures: [] }, ...names);
@@ -130,7 +130,8 @@ export class ForgedLog {
     return this.write(operation, { approval }, { requestParameters });
   }
 
-  digest(): this {
+  /** `more` replaces members of the digest. */
+  digest(more: object = {}): this {
     const { from, previous } = this.#chain;
     const leaves = this.entries.slice(from).flatMap((entry) => (isDigest(entry) ? [] : [leafOf(entry)]));
     const [to, inForce] = [this.entries.length, this.rules.at(-1)];
@@ -144,7 +145,7 @@ export class ForgedLog {
       start: from,
       journal,
     };
-    this.write('AccountDigest', facts);
+    this.write('AccountDigest', { ...facts, ...more });
     this.#chain = { from: to, previous: Buffer.concat(this.entries.slice(-1).map(leafOf)).toString('hex') };
     return this;
   }

@@ -9,6 +9,7 @@ import type { Verified } from '../../src/cli/audit/tenant/check.ts';
 import type { Head } from '../../src/cli/audit/tenant/evidence.ts';
 import { registerAudit } from '../../src/cli/audit.ts';
 import type { Rules } from '../../src/platform/service/custodians/rules.ts';
+import { type Declaration, declarations } from '../../src/platform/service/operator/declarations.ts';
 import { inThisProcess } from '../support/command-line.ts';
 import { person, signedBy } from '../support/custodians.ts';
 import {
@@ -31,6 +32,7 @@ const appointed = firstRules();
 const governed = () => plain().run(appointed).digest();
 const change = approvalBy(['ana', 'ben', 'dee', 'gus'], putRules(laterRules));
 const ORDER = { action: 'disclose', operation: 'ProduceOrder', input: { OrderId: 'one' } } as const;
+const KEY = { action: 'credentials', operation: 'CreateAccessKey' } as const;
 const order = approvalBy(['ana', 'ben', 'dee'], ORDER);
 const fails = (check: Promise<unknown>, message: RegExp) =>
   assert.rejects(check, { name: 'TlogError', message });
@@ -92,6 +94,50 @@ test('each operation needs its approval once there are custodians, also in a che
   await isIncomplete(governed().expire().write('CreateAccessKey').check(), /actions may lack their approval/);
 });
 
+test('the check demands the approvals that the server declares', () => {
+  for (const [name, { action }] of Object.entries<Declaration>(declarations))
+    assert.equal(APPROVED_OPERATIONS.get(name), action, name);
+});
+
+test('the rules that digests state are binding, although no action has shown them', async () => {
+  const log = governed().expire();
+  const { saved } = await log.check();
+  const without = log.copy();
+  without.rules = [];
+  await fails(without.write('CreateAccessKey').check(saved, true), /states that there are no custodians/);
+  log.rules.push(laterRules);
+  await isIncomplete(log.copy().check(saved, true), /put the current rules in force/);
+  log.run(approvalBy(['ana', 'ben'], { rules: nameOf(laterRules) }));
+  await isIncomplete(log.check(saved, true), /put the current rules in force/);
+});
+
+test('a lost change of the rules fails the check until its loss is accepted, and never verifies', async () => {
+  const log = governed().write('EntryLost');
+  log.rules.push(laterRules);
+  log.run(approvalBy(['ana', 'ben'], { rules: nameOf(laterRules) })).write('EntryLost');
+  await fails(log.copy().check(), /not in force/);
+  const { incomplete, saved } = await checkRecords(await Array.fromAsync(log.evidence()), {
+    acceptsLoss: true,
+  });
+  assert.match(incomplete.join(), /it was accepted/);
+  await verifies(log.copy().check(saved, true));
+  await isIncomplete(log.check(saved), /it was accepted/);
+});
+
+test('former custodians cannot approve an order long after their rules were replaced', async () => {
+  const log = governed().run(change);
+  const { saved } = await log.check();
+  log.write('OrderApproval', { approval: order }, {}, { time: '2027-01-01T00:00:00.000Z' });
+  await isIncomplete(log.check(saved, true), /its notice is too late/);
+});
+
+test('a digest of an earlier version may lack its entries only if all of them have expired', async () => {
+  const log = plain().expire().call('Decrypt').digest({ start: undefined, journal: undefined });
+  const records = await Array.fromAsync(log.evidence());
+  await verifies(checkRecords(records));
+  await isIncomplete(checkRecords(records.toSpliced(2, 1)), /are missing/);
+});
+
 test('an action without its details does not count as approved', async () => {
   const log = governed().write('CreateAccessKey', {}, {}, { inBody: ['resources'] });
   log.entries = log.entries.map(({ Body, ...entry }) =>
@@ -134,7 +180,7 @@ test('a disclosure needs the approval of its order, which follows a delayed noti
   const log = governed().run(order);
   const { saved } = await log.check();
   await verifies(disclosed(log.copy()).check(saved, true));
-  await fails(disclosed(log.copy(), 'two').check(saved, true), /the order of entry .* has no approval/);
+  await fails(disclosed(log.copy(), 'two').check(saved, true), /an order that has no approval/);
   await isIncomplete(disclosed(log.expire()).check(), /find the approval of an order/);
 });
 
@@ -151,6 +197,11 @@ test('an approval needs valid signatures and its quorum, and serves one call of 
     [ran(approvalBy(['ana', 'ben'], { ...ORDER, action: 'seal' })), /the quorum for "seal"/],
     [ran(approvalBy(['ana', 'ben'], { notAfter: '2026-01-01T00:00:00Z' })), /it expired/],
     [governed().run(order, { orderId: 'two' }), /given for other input/],
+    [ran(approvalBy(['ana', 'ben', 'dee'], { ...ORDER, effects: ['Disclose.'] })), /for another account/],
+    [
+      ran(approvalBy(['ana', 'ben'], { ...KEY, input: { AccountId: '222222222222' } })),
+      /for another account/,
+    ],
     [governed().write('CreateAccessKey', { approval }), /it was given for RotateSeal/],
     [ran({}).run(approval), /it was used before/],
     [ran({}).write('RotateSeal', { approval }, {}, { requestId: 'r5' }), /it was used before/],

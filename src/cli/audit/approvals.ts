@@ -11,7 +11,14 @@ import { ENTRY_LOST, type ParsedEvent } from '../../platform/audit/entry.ts';
 import { JOURNAL_GAP } from '../../platform/audit/lockholm-event.ts';
 import type { ApprovedAction, Review, Signed } from '../../platform/service/custodians/actions.ts';
 import type { Rules } from '../../platform/service/custodians/rules.ts';
-import { ALWAYS_APPROVED, APPROVED_OPERATIONS, isExempt, ORDER_EFFECTS } from './approved-operations.ts';
+import { OPERATOR_ACCOUNT } from '../../platform/service/operator/operation.ts';
+import {
+  ALWAYS_APPROVED,
+  APPROVED_OPERATIONS,
+  isExempt,
+  isForAccount,
+  ORDER_EFFECTS,
+} from './approved-operations.ts';
 import { hashOf, RulesHistory } from './rules-history.ts';
 import type { SavedReplay } from './tenant/saved.ts';
 
@@ -22,9 +29,11 @@ const KEPT = 100_000;
 const UNCHECKED = {
   signers: 'check the signers of an approval, because the text of its rules is missing',
   rules: 'tell whether the rules that an approval names were ever in force',
+  late: 'tell whether an order was approved while its rules were in force, because its notice is too late for that',
   body: 'check the approval of an action, because its details are missing',
   review: 'check a review, because its rules or its statement are missing',
   order: 'find the approval of an order, which may be among the missing entries',
+  accepted: 'confirm an approval, and it was accepted that the entries for it are lost',
   reuse: 'keep track of so many approvals and orders',
   current: 'find the entry that put the current rules in force, so actions may lack their approval',
 } as const;
@@ -51,6 +60,8 @@ export class ApprovalCheck {
   readonly #unchecked = new Map<keyof typeof UNCHECKED, string>();
   /** Whether the replay has had every entry since the account was created, or since before there were custodians. */
   #isWhole = false;
+  /** The first contradiction that a lost entry would explain. It fails the check at the end, unless the loss is accepted. */
+  #contradiction: { readonly name: string; readonly problem: string } | undefined;
 
   /** `rules` are the texts of the current rules and of earlier ones. Throws TlogError if one is malformed. */
   constructor({ origin }: Pick<Checkpoint, 'origin'>, rules: readonly string[]) {
@@ -62,7 +73,9 @@ export class ApprovalCheck {
   add(event: ParsedEvent, name: string): void {
     const { envelope, body } = event;
     if (envelope.type !== 'LockholmEvent' || envelope.errorCode !== undefined) return;
-    if (envelope.name === JOURNAL_GAP || envelope.name === ENTRY_LOST) this.skip();
+    // Only the operator's check counts lost entries, and only its account has them.
+    const isLost = envelope.name === ENTRY_LOST && envelope.account === OPERATOR_ACCOUNT;
+    if (isLost || envelope.name === JOURNAL_GAP) this.skip();
     const { approval, review, orderId } = (body?.additionalEventData ?? {}) as {
       approval?: ApprovedAction;
       review?: Review;
@@ -76,8 +89,16 @@ export class ApprovalCheck {
   }
 
   /** Notes the hash of the rules that a digest states, before its entries. */
-  addDigest(rules: string): void {
+  beginDigest(rules: string, name: string): void {
+    if (rules === '' && this.#rules.lastStated)
+      throw new TlogError('mismatch', `${name} states that there are no custodians, but the server had some`);
     this.#rules.noteStated(rules);
+  }
+
+  /** Notes the same hash after the digest's entries. If they are missing, they may have changed the rules. */
+  endDigest(rules: string, name: string, hasEntries: boolean): void {
+    if (hasEntries && this.#rules.isSurprising(rules)) this.#leaveUnchecked('current', name);
+    this.#rules.lastStated = rules;
   }
 
   /** Notes that the next event creates the account whose log this is. */
@@ -92,42 +113,63 @@ export class ApprovalCheck {
   }
 
   /** Adds what an earlier check knew when it ended at this point. */
-  resume({ inForce, enacted, isWhole, spent, orders }: SavedReplay): void {
+  resume({ inForce, enacted, stated, replaced = {}, isWhole, spent, orders }: SavedReplay): void {
     const later = [...this.#rules.enacted];
     this.#rules.enacted.clear();
     for (const name of [...enacted, ...later]) this.#rules.enacted.add(name);
     this.#rules.inForce = inForce ?? this.#rules.inForce;
-    this.#isWhole ||= isWhole;
+    this.#rules.lastStated ??= stated;
+    for (const [name, time] of Object.entries(replaced)) this.#rules.replaced.set(name, time);
+    this.#isWhole = isWhole;
+    // The earlier check saved its state, so a contradiction before this point was accepted.
+    this.#acceptContradiction();
     for (const [key, event] of Object.entries(spent)) this.#spent.set(key, event);
     for (const order of orders) this.#approveOrder(order);
   }
 
   save(): SavedReplay {
-    const { inForce, enacted } = this.#rules;
+    const { inForce, enacted, lastStated, replaced } = this.#rules;
     return {
       ...(inForce !== undefined && { inForce }),
       enacted: [...enacted],
+      ...(lastStated !== undefined && { stated: lastStated }),
+      replaced: Object.fromEntries(replaced),
       isWhole: this.#isWhole,
       spent: Object.fromEntries(this.#spent),
       orders: [...this.#approvedOrders],
     };
   }
 
-  /**
-   * Ends the replay, and returns sentences that say what could not be checked. `stated` is the hash of the rules in the
-   * last digest. Throws TlogError if an order has no approval.
-   */
-  end(stated?: string): readonly string[] {
+  /** Ends the replay, and returns sentences that say what could not be checked. Throws TlogError. */
+  end(acceptsLoss = false): readonly string[] {
     const [order] = this.#awaitedOrders.values();
     if (order !== undefined && this.#isWhole)
-      throw new TlogError('mismatch', `the order of ${order} has no approval`);
-    if (order !== undefined) this.#leaveUnchecked('order', order);
+      this.#contradiction ??= { name: order, problem: 'is part of an order that has no approval' };
+    else if (order !== undefined) this.#leaveUnchecked('order', order);
+    if (acceptsLoss) this.#acceptContradiction();
+    if (this.#contradiction !== undefined)
+      throw new TlogError('mismatch', `${this.#contradiction.name} ${this.#contradiction.problem}`);
     // This is not a failure, because rules can change between the last entry and its digest.
-    if (stated !== undefined && stated !== (this.#rules.inForce ?? stated))
-      this.#leaveUnchecked('current', 'the last digest');
+    const { inForce, lastStated = inForce } = this.#rules;
+    if (lastStated !== (inForce ?? lastStated)) this.#leaveUnchecked('current', 'the last digest');
     return [...this.#unchecked].map(
       ([reason, name]) => `The check could not ${UNCHECKED[reason]}: see ${name}.`,
     );
+  }
+
+  #acceptContradiction(): void {
+    if (this.#contradiction === undefined) return;
+    this.#leaveUnchecked('accepted', this.#contradiction.name);
+    this.#contradiction = undefined;
+    this.#isWhole = false;
+  }
+
+  /** Takes the named rules to be in force from here on. */
+  #adopt(rules: string, name: string): void {
+    if (!this.#rules.canBe(rules))
+      this.#contradiction ??= { name, problem: 'has an approval that names rules that were not in force' };
+    if (this.#rules.isSurprising(rules)) this.#leaveUnchecked('current', name);
+    this.#rules.adopt(rules);
   }
 
   #addUnapproved(event: ParsedEvent, name: string): void {
@@ -141,8 +183,9 @@ export class ApprovalCheck {
       return;
     }
     if (isExempt(event)) return;
-    if (ALWAYS_APPROVED.includes(envelope.name) || !this.#rules.admit(''))
+    if (ALWAYS_APPROVED.includes(envelope.name) || !this.#rules.canBe(''))
       throw new TlogError('mismatch', `${name} has no approval`);
+    this.#adopt('', name);
   }
 
   #addApproval(approval: ApprovedAction, event: ParsedEvent, name: string): SeenAction {
@@ -154,15 +197,22 @@ export class ApprovalCheck {
     if (this.#canKeep(this.#seen, name)) this.#seen.set(`${log}/${id}`, seen);
     // A review may reach an account that is younger than its action, so its rules may be unknown there.
     if (event.envelope.name === 'ReviewAction') return seen;
-    // The notice of a delayed order repeats the approval of an earlier call.
-    if (event.envelope.name !== 'OrderApproval') this.#spend(approval, event, seen, name);
-    else if (!this.#rules.wasInForce(rules)) {
-      if (this.#isWhole) throw new Error('it names rules that were never in force');
-      this.#leaveUnchecked('rules', name);
-    }
+    if (!isForAccount(approval.statement, event.envelope.account))
+      throw new Error('it was given for another account');
+    if (event.envelope.name === 'OrderApproval') this.#addDelayed(rules, event, name);
+    else this.#spend(approval, event, seen, name);
     if (operation === 'ProduceOrder' && this.#canKeep(this.#approvedOrders, name))
       this.#approveOrder(String(input.OrderId));
     return seen;
+  }
+
+  /** The notice of a delayed order repeats an approval from an earlier time, and so perhaps under earlier rules. */
+  #addDelayed(rules: string, { envelope }: ParsedEvent, name: string): void {
+    if (this.#rules.wasInForce(rules)) {
+      if (!this.#rules.allowsNotice(rules, Date.parse(envelope.time))) this.#leaveUnchecked('late', name);
+    } else if (this.#isWhole)
+      this.#contradiction ??= { name, problem: 'has an approval that names rules that were never in force' };
+    else this.#leaveUnchecked('rules', name);
   }
 
   #verifySigners(approval: ApprovedAction, name: string): void {
@@ -201,15 +251,12 @@ export class ApprovalCheck {
     if (seen.call !== undefined) throw new Error('it was used before');
     seen.call = envelope.requestId;
 
-    if (!this.#rules.admit(statement.rules))
-      throw new Error(
-        statement.rules === ''
-          ? 'it appoints the first custodians, but the server had some'
-          : 'it names rules that were not in force',
-      );
+    if (statement.rules === '' && !this.#rules.canBe(''))
+      throw new Error('it appoints the first custodians, but the server had some');
+    this.#adopt(statement.rules, name);
     if (statement.rules === '') this.#isWhole = true;
     const newRules = newRulesOf(approval);
-    if (newRules !== undefined) this.#rules.enact(newRules);
+    if (newRules !== undefined) this.#rules.enact(newRules, Date.parse(envelope.time));
   }
 
   #addReview(review: Review, approval: ApprovedAction, seen: SeenAction, name: string): void {

@@ -1,5 +1,6 @@
 /** The entries of a log that need an approval once the server has custodians: docs/formats/approvals.md, "Replay". */
 import type { ParsedEvent } from '../../platform/audit/entry.ts';
+import type { Statement } from '../../platform/service/custodians/actions.ts';
 import type { CoveredAction } from '../../platform/service/custodians/rules.ts';
 import { OPERATOR_ACCOUNT } from '../../platform/service/operator/operation.ts';
 
@@ -31,6 +32,16 @@ export const ALWAYS_APPROVED = ['PutRules', 'ProduceOrder', 'DelayOrderNotice'];
 
 /** These entries exist only for an order whose `ProduceOrder` was approved. */
 export const ORDER_EFFECTS = ['OrderNotice', 'OrderKeyUsed', 'OrderItemDisclosed', 'OrderProduced'];
+
+/** The operations of these actions concern one account. `ResumeAccount` does too, and names it in its input. */
+const FOR_ONE_ACCOUNT: readonly CoveredAction[] = ['accounts', 'credentials', 'disclose', 'policy-reset'];
+
+/** Returns whether the signers approved an action on this account. The operator's log has the actions on all. */
+export function isForAccount({ action, input, effects }: Statement, account: string): boolean {
+  if (account === OPERATOR_ACCOUNT) return true;
+  if (input.AccountId !== undefined) return input.AccountId === account;
+  return !FOR_ONE_ACCOUNT.includes(action) || effects.some((sentence) => sentence.includes(account));
+}
 
 /** Returns whether a call of one of the operations needed no approval because of its input. */
 export function isExempt({ envelope, body }: ParsedEvent): boolean {

@@ -5,10 +5,12 @@
  * Signers name the rules under which they sign, so a stranger could name rules that consist of that stranger. Rules
  * therefore count only if the log put them in force. The replay may begin in the middle of a server's life: the account
  * is younger, or its first entries have expired. The first action then shows the rules, and each later one must agree
- * with it or with a `PutRules` since. At the end, they must be the rules that the last digest states.
+ * with it or with a `PutRules` since. Until an action has shown them, the digests do: each states the rules at
+ * the time when it was written, which is after its entries.
  */
 import { hash } from 'node:crypto';
 import { canonicalJson } from '../../core/canonical-json.ts';
+import { DAY_MS } from '../../core/clock.ts';
 import { messageOf } from '../../core/errors.ts';
 import { TlogError } from '../../core/tlog/merkle.ts';
 import { parseRules } from '../../operator/custodians/rules-file.ts';
@@ -23,6 +25,10 @@ export class RulesHistory {
   inForce: string | undefined;
   /** The rules that have been in force, oldest first. */
   readonly enacted = new Set<string>();
+  /** For each of the rules that a `PutRules` has replaced, its time in milliseconds since the epoch. */
+  readonly replaced = new Map<string, number>();
+  /** The rules in the digest before the current entries. */
+  lastStated: string | undefined;
   /** The rules that digests stated while no entry had shown any. */
   readonly #stated = new Set<string>();
   readonly #texts = new Map<string, Rules>();
@@ -50,23 +56,39 @@ export class RulesHistory {
     return all.slice(Math.max(0, all.indexOf(name))).flatMap((each) => this.#texts.get(each) ?? []);
   }
 
-  /** Returns whether an action can have run under the named rules, which are then known to be in force. */
-  admit(name: string): boolean {
+  /** Returns whether the named rules can be in force now. */
+  canBe(name: string): boolean {
     // Custodians cannot be removed, whatever entries are missing.
     if (name === '' && this.enacted.size > (this.enacted.has('') ? 1 : 0)) return false;
-    this.inForce ??= name;
-    this.enacted.add(this.inForce);
-    return this.inForce === name;
+    return name === (this.inForce ?? name);
   }
 
-  enact(rules: Rules): void {
+  /** Returns whether the named rules would be the first that an entry shows, and differ from those of the digests. */
+  isSurprising(name: string): boolean {
+    return this.inForce === undefined && name !== (this.lastStated ?? name);
+  }
+
+  adopt(name: string): void {
+    this.inForce = name;
+    this.enacted.add(name);
+  }
+
+  /** Returns whether the notice of an order can come at `time`, if the order was approved under the named rules. */
+  allowsNotice(name: string, time: number): boolean {
+    const days = Math.max(0, ...this.since(name).map(({ maxNoticeDelayDays }) => maxNoticeDelayDays));
+    // The job that gives notice may run late.
+    return time <= (this.replaced.get(name) ?? Infinity) + (days + 1) * DAY_MS;
+  }
+
+  enact(rules: Rules, time: number): void {
+    if (this.inForce !== undefined) this.replaced.set(this.inForce, time);
     this.inForce = this.#keep(rules);
+    this.replaced.delete(this.inForce);
     // Rules can return, and are then the newest again.
     this.enacted.delete(this.inForce);
     this.enacted.add(this.inForce);
   }
 
-  /** Notes the rules of a digest. They are those of the time when it was written, which is after its entries. */
   noteStated(name: string): void {
     if (this.inForce === undefined && this.#stated.size < TEXTS_MAX) this.#stated.add(name);
   }

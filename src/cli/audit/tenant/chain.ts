@@ -150,14 +150,15 @@ export class DigestChain {
       this.hasSkipped = digest.previous !== '' && digest.from > (this.#saved?.digest.to ?? Infinity);
       this.#link(digest.previous);
     }
-    if (digest.journal) this.#approvals.addDigest(digest.journal.rules);
+    if (digest.journal) this.#approvals.beginDigest(digest.journal.rules, digest.name);
     this.#open = digest;
   }
 
-  #close({ name, from, start = from, count, hash: expected, sum, given, leaf }: OpenDigest): void {
+  #close({ name, from, to, start, count, hash: expected, journal, sum, given, leaf }: OpenDigest): void {
     // Retention removes a prefix, so a digest can lack its entries only if all digests before it do.
-    if (given === 0 && count > 0 && this.tally.entries === 0 && start < beginOf(this.#head)) {
-      this.missingBefore = start + 1;
+    if (given === 0 && count > 0 && this.tally.entries === 0 && (start ?? from) < beginOf(this.#head)) {
+      // Without `start`, the entries can be far younger than `from`, so all of them must have expired.
+      this.missingBefore = start === undefined ? to : start + 1;
       this.hasSkipped ||= this.isLinked;
       this.#approvals.skip();
     } else if (given !== count || sum.digest('hex') !== expected) {
@@ -167,6 +168,7 @@ export class DigestChain {
           : `it covers ${count} entries, but the server gave ${given}`;
       throw mismatch(`your entries do not match the digest in ${name}: ${problem}`);
     }
+    if (journal) this.#approvals.endDigest(journal.rules, name, given > 0);
     this.#link(leaf.toString('hex'));
   }
 

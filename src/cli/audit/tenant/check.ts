@@ -71,7 +71,7 @@ export async function checkLog(evidence: Evidence, expected: Expected): Promise<
     ),
     // With a saved state, a new log has already failed a check and been accepted.
     ...(expected.saved || expected.acceptsLoss ? [] : describeNewLogs(chain.tally)),
-    ...approvals.end(journal?.rules),
+    ...approvals.end(expected.acceptsLoss),
   ];
   return {
     ...chain.tally,

@@ -9,6 +9,8 @@ import { readState, statePath } from '../../user-state.ts';
 const replaySchema = Type.Object({
   inForce: Type.Optional(Type.String()),
   enacted: Type.Array(Type.String()),
+  stated: Type.Optional(Type.String()),
+  replaced: Type.Optional(Type.Record(Type.String(), Type.Number())),
   isWhole: Type.Boolean(),
   spent: Type.Record(Type.String(), Type.String()),
   orders: Type.Array(Type.String()),
