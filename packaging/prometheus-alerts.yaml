@@ -395,8 +395,8 @@ groups:
         annotations:
           summary: At least 50 requests failed authentication within a minute.
           description: "`lockholm audit tail --json --event AuthenticationFailed` shows their addresses and access keys. Correct
-            the credentials or the clock of your own clients, and block other addresses. The problem ends after five
-            quiet minutes."
+            the credentials or the clock of your own clients, and block other addresses. The problem ends after 15 quiet
+            minutes at most."
       - alert: LockholmCallsThrottled
         expr: lockholm_problem{kind="CallsThrottled"} == 1
         for: 5m
@@ -455,9 +455,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The clock jumped by more than seven days, or the server was off that long. Locks and retention do not expire.
+          summary: The clock jumped by more than a day, or the server was off for more than seven. Locks and retention do not
+            expire.
           description: Compare the clock with another one. If it is wrong, correct it now, because scheduled deletions resume
-            seven days after the jump. If it is right, run `lockholm clock acknowledge --yes`.
+            within seven days. If it is right, run `lockholm clock acknowledge --yes`.
       - alert: LockholmTilesLost
         expr: lockholm_problem{kind="TilesLost"} == 1
         for: 0m

@@ -201,7 +201,7 @@ export const serverProblems = {
       summary: 'At least 50 requests failed authentication within a minute.',
       advice:
         '`lockholm audit tail --json --event AuthenticationFailed` shows their addresses and access keys. ' +
-        'Correct the credentials or the clock of your own clients, and block other addresses. The problem ends after five quiet minutes.',
+        'Correct the credentials or the clock of your own clients, and block other addresses. The problem ends after 15 quiet minutes at most.',
       detect: ({ failures }) => failures.problem,
     },
     CallsThrottled: {
@@ -259,10 +259,10 @@ export const serverProblems = {
       level: 'warning',
       minutes: 5,
       summary:
-        'The clock jumped by more than seven days, or the server was off that long. Locks and retention do not expire.',
+        'The clock jumped by more than a day, or the server was off for more than seven. Locks and retention do not expire.',
       advice:
-        'Compare the clock with another one. If it is wrong, correct it now, because scheduled deletions resume seven days ' +
-        'after the jump. If it is right, run `lockholm clock acknowledge --yes`.',
+        'Compare the clock with another one. If it is wrong, correct it now, because scheduled deletions resume within seven ' +
+        'days. If it is right, run `lockholm clock acknowledge --yes`.',
       detect({ jobs }) {
         const { needsOperator, message } = jobs.status();
         return needsOperator && message;

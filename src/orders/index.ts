@@ -43,7 +43,10 @@ declare module '../platform/service/operator/api.ts' {
 
 const orderJobs = (parts: OrderParts): Record<OrderJob, JobHandler> => ({
   // A notice cannot be taken back, so it waits while the clock is in doubt.
-  'notice-order': { destructive: true, run: ({ id }, { now, signal }) => giveNotice(parts, id, now, signal) },
+  'notice-order': {
+    destructive: 'needs-trust',
+    run: ({ id }, { now, signal }) => giveNotice(parts, id, now, signal),
+  },
   'clear-order': { destructive: false, run: ({ id }) => clearList(parts, id) },
   'produce-order': {
     destructive: false,

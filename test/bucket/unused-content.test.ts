@@ -48,6 +48,7 @@ const collect = (later: number, more: Partial<Parameters<typeof collectUnused>[0
     now: clock.now() + later,
     ...owner,
     graceMs: 30 * DAY_MS,
+    settled: 0,
     mayDelete: async () => true,
     ...more,
   });
@@ -71,6 +72,7 @@ test('content of an earlier leader is kept for the grace period, and does not ho
   for (const generation of [old, recent]) await rows.commit(await content.adopt(generation));
   await rows.commit(content.release([old, recent]));
   await collect(29 * DAY_MS);
+  await collect(30 * DAY_MS, { settled: clock.now() + DAY_MS });
   assert.deepEqual([stored.has(old), stored.has(recent)], [true, false]);
   await collect(30 * DAY_MS);
   assert.ok(!stored.has(old));

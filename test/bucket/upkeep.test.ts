@@ -109,7 +109,7 @@ test('nothing is deleted if the marker is missing or names another server', asyn
   assert.equal(await deletes(), false);
   objects.set(MARKER_KEY, encodeMarker({ ...marker, owner: 'another' }));
   assert.equal(await deletes(), false);
-  await assert.rejects(ownership.takeOver(), /belongs to another server/);
+  await assert.rejects(ownership.takeOver(0), /belongs to another server/);
 });
 
 test('a copy that takes the lease during a collection stops it, until the operator claims the prefix', async (t) => {
@@ -118,7 +118,7 @@ test('a copy that takes the lease during a collection stops it, until the operat
   assert.equal(await deletes({ mayRemove }), false);
   assert.match(String(objects.get(MARKER_KEY)), /"lease":"disputed"/);
   assert.equal(await deletes(), false);
-  await ownership.takeOver();
+  await ownership.takeOver(0);
   assert.equal(await deletes(), true);
 });
 

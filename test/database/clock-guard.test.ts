@@ -60,6 +60,14 @@ describe('the last known time in the store', () => {
     assert.equal(await guard().mayDestroy(START + 17 * DAY_MS), true);
   });
 
+  it('waits for an operator after a jump under a running process, unless the clock was only behind', async () => {
+    const running = guard();
+    for (const day of [0, -2, 0, 1, 2]) await running.check(START + day * DAY_MS);
+    assert.equal(await running.check(START + 2 * DAY_MS), undefined);
+    await running.check(START + 4 * DAY_MS);
+    assert.equal(await trustedAfter(5, 6, 7), 2);
+  });
+
   it('follows a clock that is corrected days after its jump', async () => {
     assert.equal(await trustedAfter(0, 365, 366, 367, 2), 2);
   });

@@ -169,6 +169,16 @@ test('a node on another host replaces a dead one, and a restart of a survivor do
   assert.deepEqual((await node('c')).election.lostNodes, []);
 });
 
+test('a node that comes back replaces only itself, and not one that has died meanwhile', async (t) => {
+  const { database, a, b, node } = await setUp(t);
+  for (let i = 0; i < 2; i++) await a.election.beat();
+  await b.election.stop();
+  for (let i = 0; i < 2; i++) await a.election.beat();
+  database.time += LEASE_MS;
+  const back = await node('b2', { host: 'b', folder: '/data' });
+  assert.equal(back.election.lostNodes[0]?.host, 'a');
+});
+
 test('the leader removes the row of a lost node a day after its last heartbeat', async (t) => {
   const { database, a } = await setUp(t);
   database.time += DAY_MS;

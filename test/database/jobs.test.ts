@@ -349,7 +349,7 @@ describe('durable jobs', () => {
         const [destroyer, expirer] = [recorder(true), recorder()];
         await plan('key', now + DAY_MS, 'destroy');
         await plan('backup', now + DAY_MS, 'expire');
-        const expire = { ...expirer.handler, destructive: 'retention' } as const;
+        const expire = { ...expirer.handler, destructive: 'needs-trust' } as const;
         const work = runner({ destroy: destroyer.handler, expire });
         now += days * DAY_MS;
         for (let day = 0; day < Math.min(days, 7); day += 1, now += DAY_MS) {

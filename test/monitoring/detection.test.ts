@@ -60,6 +60,10 @@ test('a flood of failed requests becomes one small event after a minute, without
   assert.match(failures.problem ?? '', /^1000 requests/);
   clock.time += 301_000;
   assert.equal(failures.problem, undefined);
+  // A second burst lasts for longer than the delay of the alert.
+  for (let i = 0; i < 50; i += 1) failures.add(head, '192.0.2.1', 'Unknown');
+  clock.time += 14 * 60_000;
+  assert.match(failures.problem ?? '', /^50 requests/);
 });
 
 test('a state that cannot be read is a problem, and does not block or multiply inspections', async (t) => {

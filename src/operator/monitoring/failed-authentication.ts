@@ -9,6 +9,9 @@ const MAX_GROUPS = 32;
 /** This many failures in one period are a problem, which lasts long enough for every scrape to see it. */
 const BURST = 50;
 const BURST_MS = 5 * PERIOD_MS;
+/** Bursts within an hour of each other form a series. Once it outlasts one burst, the problem lasts until its alert fires. */
+const SERIES_GAP_MS = 60 * PERIOD_MS;
+const SERIES_MS = 15 * PERIOD_MS;
 /** Only a well-formed id is recorded, because users sometimes configure their secret in its place. */
 const ACCESS_KEY_ID = /\b(?:AKIA|ASIA|XKSA)[A-Z0-9]{16}\b/;
 /** A proxy may forward an IPv6 address with a zone of any length. */
@@ -29,7 +32,7 @@ export class FailedAuthentication {
   readonly #events: EventParts;
   readonly #log: Log;
   #summary: Summary | undefined;
-  #burst: { readonly at: number; readonly requests: number } | undefined;
+  #burst: { readonly since: number; readonly at: number; readonly requests: number } | undefined;
   #total = 0;
 
   constructor(events: EventParts, log: Log) {
@@ -44,7 +47,9 @@ export class FailedAuthentication {
 
   get problem(): string | undefined {
     const burst = this.#burst;
-    if (burst === undefined || Math.abs(this.#events.clock.now() - burst.at) > BURST_MS) return undefined;
+    if (burst === undefined) return undefined;
+    const lastsMs = burst.at - burst.since > BURST_MS ? SERIES_MS : BURST_MS;
+    if (Math.abs(this.#events.clock.now() - burst.at) > lastsMs) return undefined;
     return `${burst.requests} requests until ${new Date(burst.at).toISOString()}`;
   }
 
@@ -59,7 +64,9 @@ export class FailedAuthentication {
     };
     const { errorCodes, groups } = this.#summary;
     const requests = ++this.#summary.requests;
-    if (requests >= BURST) this.#burst = { at: now, requests };
+    const last = this.#burst;
+    if (requests >= BURST)
+      this.#burst = { since: last && now - last.at < SERIES_GAP_MS ? last.since : now, at: now, requests };
     this.#total += 1;
     errorCodes.add(errorCode);
     const sourceIp = address.slice(0, MAX_ADDRESS);

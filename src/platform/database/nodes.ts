@@ -24,7 +24,7 @@ export interface NodeRecord extends NodeFacts {
   /** The time of its last heartbeat. */
   readonly seen: number;
   readonly isClockOff: boolean;
-  /** How many other nodes were alive. The first heartbeat lacks it. */
+  /** How many other nodes were alive or expected back. The first heartbeat lacks it. */
   readonly peers?: number;
 }
 

@@ -3,9 +3,9 @@
  * two readings is a jump. A server that was off for a weekend looks the same, so the guard must end without an operator.
  *
  * After a jump, destruction pauses for as long as the jump was, and for seven days at most. A jump of up to seven days
- * is then forgotten, because the skipped time has really passed. After a longer one, object locks and the retention of
- * the journal and of backups wait for an operator, because a clock that is years ahead would end them all. Jumps that
- * occur meanwhile add up, and setting the clock back ends the doubt. It is stored in a row, so it survives a restart.
+ * that a start finds is then forgotten. A longer one, or one that a running process has seen, is no weekend. Object locks
+ * and the retention of the journal and of backups then wait for an operator, because a clock that is ahead would end them
+ * early. Jumps add up, and setting the clock back ends the doubt. It is stored in a row, so it survives a restart.
  *
  * The last known time is the later of the journal's last entry and the time in the row, so removing the journal does
  * not help. If both are missing, the clock is trusted only in a new store, which has no keys.
@@ -24,6 +24,8 @@ export interface ClockDoubt {
   readonly seen: number;
   /** The sum of the jumps, in milliseconds. Commit 3af76ff0 did not store it. */
   readonly ahead?: number;
+  /** Set if the clock jumped under a running process. */
+  readonly wasRunning?: true;
 }
 
 interface GuardRow {
@@ -44,7 +46,8 @@ const aheadOf = ({ known, seen, ahead = seen - known }: ClockDoubt): number => a
 export const pausedUntil = (doubt: ClockDoubt): number => doubt.seen + Math.min(aheadOf(doubt), MAX_PAUSE_MS);
 
 /** Whether the doubt outlasts its pause, so that an operator has to confirm or correct the clock. */
-export const needsOperator = (doubt: ClockDoubt): boolean => aheadOf(doubt) > MAX_PAUSE_MS;
+export const needsOperator = (doubt: ClockDoubt): boolean =>
+  doubt.wasRunning ?? aheadOf(doubt) > MAX_PAUSE_MS;
 
 /** Returns what remains of a doubt at the reading `now`. `last` is the reading before it. */
 function advance(doubt: ClockDoubt, last: number, now: number): ClockDoubt | null {
@@ -65,6 +68,8 @@ export class ClockGuard {
   readonly #rows: Rows;
   /** The last trusted reading of the clock; 0 if there is none yet. */
   #known: number;
+  /** The most that a trusted reading was ahead of the monotonic clock. A clock that was behind returns to this. */
+  #offset: number | undefined;
 
   constructor({ rows, lastTime }: ClockGuardOptions) {
     this.#rows = rows;
@@ -82,7 +87,10 @@ export class ClockGuard {
     const doubt = before
       ? advance(before, Math.max(stored, before.seen), now)
       : await this.#findJump(Math.max(this.#known, stored), now);
-    if (doubt === null) this.#known = now;
+    if (doubt === null) {
+      this.#known = now;
+      this.#offset = Math.max(this.#offset ?? -Infinity, now - performance.now());
+    }
     if (doubt !== before || Math.abs(now - stored) >= STORE_EVERY_MS)
       await this.#write(row, { doubt, known: now });
     return doubt ?? undefined;
@@ -113,7 +121,8 @@ export class ClockGuard {
 
   async #findJump(known: number, now: number): Promise<ClockDoubt | null> {
     if (now - known <= DAY_MS || (known === 0 && (await this.#isNew()))) return null;
-    return { known, seen: now, ahead: now - known };
+    const wasRunning = now - performance.now() - (this.#offset ?? Infinity) > DAY_MS;
+    return { known, seen: now, ahead: now - known, ...(wasRunning && { wasRunning }) };
   }
 
   /** Whether the store has neither keys nor buckets, so that nothing can be destroyed yet. */

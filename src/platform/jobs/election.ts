@@ -52,12 +52,14 @@ const HEARTBEAT_MS = LEASE_MS / 5;
 const MAX_CLOCK_OFFSET_MS = 60_000;
 /** A dead node that is not replaced is reported for this long. */
 const DEAD_KEPT_MS = DAY_MS;
+const PEER_KEPT_MS = 15 * 60_000;
 const VACANT = 'vacant';
 
 export class Election {
   readonly #parts: ElectionParts;
   #roster: Roster = { time: 0, nodes: [], leader: undefined };
   #clockOffset = 0;
+  #peers = { count: 0, at: 0 };
   #term: TermRow | undefined;
   /** Set until the work of the last term has stopped. */
   #ending: Promise<void> | undefined;
@@ -179,17 +181,27 @@ export class Election {
     const { rows, node, facts } = this.#parts;
     const own = await rows.get(nodeTable, node);
     const started = own?.value.started ?? seen;
-    const { nodes, time } = this.#roster;
-    const peers = nodes.filter(({ id, value }) => id !== node && isAlive(value, time)).length;
+    const peers = this.#countPeers(seen);
     await rows.commit(
       nodeTable.upsert(node, own, {
         ...facts(),
         started,
         seen,
-        ...(time > 0 && { peers }),
+        ...(this.#roster.time > 0 && { peers }),
         isClockOff: this.#isClockOff,
       }),
     );
+  }
+
+  /** A node that is lost, or has only just stopped, is expected back. Its start must not also count as replacing this one. */
+  #countPeers(now: number): number {
+    const { nodes, time } = this.#roster;
+    const others = nodes.filter(({ id }) => id !== this.#parts.node);
+    const count = others.filter(
+      ({ value }) => isAlive(value, time) || !isReplaced(value, nodes, time),
+    ).length;
+    if (count >= this.#peers.count || now - this.#peers.at > PEER_KEPT_MS) this.#peers = { count, at: now };
+    return this.#peers.count;
   }
 
   async #updateRoster(time: number): Promise<TermRow | undefined> {

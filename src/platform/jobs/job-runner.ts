@@ -32,10 +32,10 @@ export interface JobContext {
 
 export interface JobHandler {
   /**
-   * Whether the job cannot be undone. Such a job pauses after a jump of the clock. With `retention`, it waits for as long
+   * Whether the job cannot be undone. Such a job pauses after a jump of the clock. With `needs-trust`, it waits for as long
    * as the clock is in doubt.
    */
-  readonly destructive: boolean | 'retention';
+  readonly destructive: boolean | 'needs-trust';
   /** If it is set, a runner runs one job of this kind at a time, so that long jobs leave slots for the others. */
   readonly isSerial?: true;
   run(job: JobRequest, context: JobContext): Promise<void>;
@@ -155,7 +155,7 @@ export class JobRunner {
   #isHeld(kind: string, now: number): boolean {
     if (this.#doubt === undefined) return false;
     const destructive = this.#options.handlers[kind]?.destructive;
-    return destructive === 'retention' || (destructive === true && now < pausedUntil(this.#doubt));
+    return destructive === 'needs-trust' || (destructive === true && now < pausedUntil(this.#doubt));
   }
 
   /** The job was read at an earlier poll, so the clock is checked again. One account never gets the last slot. */

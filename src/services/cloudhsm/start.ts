@@ -71,7 +71,10 @@ export const cloudHsmJobs = (parts: CloudHsm) =>
     'hsm-take-backup': { destructive: false, run: (job) => makeBackup(job, parts) },
     'hsm-destroy-backup': { destructive: true, run: (job, { now }) => destroyBackup(job, now, parts) },
     'hsm-daily-backup': { destructive: false, run: (job, { due }) => backUpDaily(job, due, parts) },
-    'hsm-expire-backups': { destructive: 'retention', run: (job, { now }) => expireBackups(job, now, parts) },
+    'hsm-expire-backups': {
+      destructive: 'needs-trust',
+      run: (job, { now }) => expireBackups(job, now, parts),
+    },
   });
 
 /** Starts CloudHSM, and offers its clusters to the custom key stores of KMS. */

@@ -94,6 +94,8 @@ export interface Collection {
   readonly tag: string;
   /** How long such content is kept, in milliseconds. */
   readonly graceMs: number;
+  /** When the last dispute ended. The time before it does not count for `graceMs`. */
+  readonly settled: number;
   /** Asked before each batch. The collection ends if it resolves with false. */
   readonly mayDelete: () => Promise<boolean>;
 }
@@ -104,7 +106,9 @@ export async function collectUnused(collection: Collection): Promise<void> {
   let count = 0;
   for await (const row of scanAll(collection.rows, unusedContentTable, '')) {
     const isOwn = row.value.generations.every((generation) => generation.endsWith(collection.tag));
-    if (collection.now - row.value.since < (isOwn ? KEPT_MS : collection.graceMs)) continue;
+    const { since } = row.value;
+    if (collection.now < (isOwn ? since + KEPT_MS : Math.max(since, collection.settled) + collection.graceMs))
+      continue;
     due.push(row);
     count += row.value.generations.length;
     if (count < GENERATIONS_PER_ROW) continue;

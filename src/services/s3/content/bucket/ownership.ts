@@ -7,7 +7,7 @@
  * so a failover that loses the last commits still knows it.
  *
  * A copy whose original is off finds nothing, and a reboot looks the same. Each leader therefore has a tag, which ends the
- * names of new content. No other server can need such content. All other content is kept for much longer (bucket-store.ts).
+ * names of new content. No server that was copied before this one started can need it. All other content is kept for much longer (bucket-store.ts).
  */
 
 import { randomBytes, randomUUID } from 'node:crypto';
@@ -25,6 +25,8 @@ export interface PrefixClaim extends Marker {
   readonly previous: string | null;
   /** When `lease` was chosen, in milliseconds since the epoch. */
   readonly renewed?: number;
+  /** When the last dispute ended, in milliseconds since the epoch. */
+  readonly settled?: number;
   /** The tag of the last leader. */
   readonly tag?: string;
 }
@@ -91,7 +93,7 @@ export class Ownership {
       (stored.value.previous !== null || (this.isHere(stored.value) && stored.value.owner !== marker.owner));
     if (previous === null && isOvertaken)
       throw new StoreError('conflict', 'another node has claimed the bucket');
-    const claim = { owner: marker.owner, lease: marker.lease, previous, url, endpoint };
+    const claim = { ...stored?.value, owner: marker.owner, lease: marker.lease, previous, url, endpoint };
     await this.#rows.commit(
       joinChanges(
         claimTable.upsert(CLAIM, stored, claim),
@@ -138,7 +140,7 @@ export class Ownership {
   }
 
   /** Ends a dispute in favour of this server. Rejects with BucketError if the marker names another server. */
-  async takeOver(): Promise<void> {
+  async takeOver(now: number): Promise<void> {
     const { client } = this.#bucket;
     const claim = await this.#claim();
     const { owner, url } = claim.value;
@@ -147,7 +149,7 @@ export class Ownership {
       throw new BucketError('refused', `${url} belongs to another server.`);
     // A copy may know both leases of the claim, so both are replaced.
     const [previous, lease] = [randomUUID(), randomUUID()];
-    await this.#rows.commit(claimTable.update(claim, { ...claim.value, previous, lease }));
+    await this.#rows.commit(claimTable.update(claim, { ...claim.value, previous, lease, settled: now }));
     await client.put(MARKER_KEY, encodeMarker({ owner, lease: previous }));
   }
 

@@ -8,7 +8,7 @@ import { outsideTerm, type Term } from '../../../../platform/database/leader.ts'
 import type { Platform } from '../../../../platform/service/platform.ts';
 import { collectUnused } from '../../content/bucket/bucket-store.ts';
 import type { ContentBucket } from '../../content/bucket/content-bucket.ts';
-import type { Ownership } from '../../content/bucket/ownership.ts';
+import { getClaim, type Ownership } from '../../content/bucket/ownership.ts';
 import type { ContentStore } from '../../content/store.ts';
 import { dropParts } from '../multipart/uploads.ts';
 import { endedUploads } from './sweep.ts';
@@ -72,7 +72,7 @@ export class BucketUpkeep {
   /** See `Ownership.takeOver`. */
   takeOver(): Promise<void> {
     const done = this.#work.then(async () => {
-      await this.#ownership.takeOver();
+      await this.#ownership.takeOver(this.#parts.clock.now());
       this.dispute = undefined;
       this.#nextCollection = 0;
     });
@@ -126,8 +126,9 @@ export class BucketUpkeep {
     // A copy that was off for weeks must not find its grace period over, so the time stands still after a jump.
     const now = await guard.trustedTime(clock.now());
     const graceMs = live.current.objectsGraceDays * DAY_MS;
+    const settled = (await getClaim(rows))?.value.settled ?? 0;
     const mayDelete = async () =>
       (await this.#waitForBackups()) && !this.#isStopped && !signal.aborted && this.#verify();
-    await collectUnused({ bucket: this.#bucket, rows, now, tag, graceMs, mayDelete });
+    await collectUnused({ bucket: this.#bucket, rows, now, tag, graceMs, settled, mayDelete });
   }
 }
