@@ -18,7 +18,7 @@ import { engineAuthenticator } from '../src/platform/database/engine-authenticat
 import { openRows } from '../src/platform/database/rows.ts';
 import type { Rows } from '../src/platform/database/rows-contract.ts';
 import { openSqliteStore } from '../src/platform/database/sqlite/store.ts';
-import { journalPath, storePath, treeHeadsPath } from '../src/platform/files/data-files.ts';
+import { historyPath, journalPath, storePath } from '../src/platform/files/data-files.ts';
 import { OPERATOR_ACCOUNT } from '../src/platform/service/operator/operation.ts';
 import { readState } from '../src/seal/domain-keys/state-row.ts';
 import { startEngines } from '../test/support/engines.ts';
@@ -43,7 +43,7 @@ export async function addPastCalls(data: string, calls: number): Promise<void> {
 
   const earlier = await openLocalStore(journalPath(data), store);
   const { name } = (await readHead({ store: earlier, authenticator }).finally(() => earlier.close())).head;
-  for (const path of [journalPath(data), treeHeadsPath(data)]) rmSync(path, { recursive: true });
+  for (const path of [journalPath(data), historyPath(data)]) rmSync(path, { recursive: true });
   const journal = {
     store: closing.adopt(await openLocalStore(journalPath(data), store), (open) => open.close()),
     authenticator,

@@ -3,6 +3,7 @@
  * Usage: npm run bench:verify -- [ENTRIES]. Fails if a million entries need 30 s, or if the command needs 300 MiB.
  */
 import { spawnSync } from 'node:child_process';
+import { HistoryFile } from '../src/log/history/history-file.ts';
 import { bundlesInFolder } from '../src/log/tree/bundle-store.ts';
 import { Leaves } from '../src/log/tree/leaves.ts';
 import { readRecord } from '../src/log/tree/stored-tree.ts';
@@ -30,7 +31,7 @@ const tree = new ServerTree({
   rows,
   treeRows,
   engine,
-  data,
+  historyFile: new HistoryFile(data),
   witnesses: () => [],
   report: console.error,
 });

@@ -96,7 +96,7 @@ groups:
           severity: critical
         annotations:
           summary: The server started on rows that contradict the journal, so it serves only its operator.
-          description: Follow `lockholm rows check`, then restart the server.
+          description: Follow `lockholm recover`, then restart the server.
       - alert: LockholmHandedOver
         expr: lockholm_problem{kind="HandedOver"} == 1
         for: 30m
@@ -105,6 +105,15 @@ groups:
         annotations:
           summary: The server is handed over, and refuses all calls.
           description: Stop it once its successor works. To use it again instead, run `lockholm backup hand-over --cancel`.
+      - alert: LockholmHeld
+        expr: lockholm_problem{kind="Held"} == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The server’s data has gone back in time or is a copy, and serving it could lose or revive keys and rights.
+          description: "`lockholm recover` says what was lost, and is the way out. If this is a copy that was started by mistake,
+            stop it."
       - alert: LockholmHsmTampered
         expr: lockholm_problem{kind="HsmTampered"} == 1
         for: 0m
@@ -258,7 +267,7 @@ groups:
           summary: No checkpoints of the log are signed, so later changes to it could not be detected.
           description: If `lockholm status` shows a full disk or an outage, fix that. Otherwise run `lockholm audit verify`. If
             the journal or the database was changed or put back, treat it as an intrusion. Restore a backup, or accept
-            the journal as it is with `lockholm audit new-log`.
+            the journal as it is with `lockholm recover`.
       - alert: LockholmWitnessDisagrees
         expr: lockholm_problem{kind="WitnessDisagrees"} == 1
         for: 0m
@@ -268,7 +277,7 @@ groups:
           summary: A witness claims to have cosigned a log that this one does not extend.
           description: "Either the log was put back or rewritten, or the witness is wrong. Run `lockholm audit verify` with a
             checkpoint that you saved, and ask the other witnesses. If it was put back, revoked access works again:
-            restore a backup, or accept the loss with `lockholm audit new-log`."
+            restore a backup, or accept the loss with `lockholm recover`."
       - alert: LockholmVolumeBackupStale
         expr: lockholm_problem{kind="VolumeBackupStale"} == 1
         for: 60m
@@ -466,7 +475,7 @@ groups:
           severity: warning
         annotations:
           summary: Hashes of expired entries are damaged or missing, so older checkpoints may no longer verify.
-          description: The log names them. Copy them from a restored backup, or begin a new log with `lockholm audit new-log`.
+          description: The log names them. Copy them from a restored backup, or begin a new log with `lockholm recover`.
       - alert: LockholmWitnessFailing
         expr: lockholm_problem{kind="WitnessFailing"} == 1
         for: 15m
@@ -476,15 +485,16 @@ groups:
           summary: A witness does not cosign the checkpoints. Approved actions may be refused.
           description: Check its URL and key. After a restore, give it the new key from `lockholm audit checkpoint`. The server
             retries each minute.
-      - alert: LockholmCommitsLost
-        expr: lockholm_problem{kind="CommitsLost"} == 1
+      - alert: LockholmJournalGap
+        expr: lockholm_problem{kind="JournalGap"} == 1
         for: 0m
         labels:
           severity: warning
         annotations:
-          summary: A loss of commits was accepted within the last seven days, so revoked rights may be valid again.
-          description: "`lockholm audit tail --event LostCommitsAccepted` shows when. Have every tenant repeat the revocations and
-            the disabling of keys from the time before the failover."
+          summary: Within the last day the database lost events, and perhaps objects.
+          description: "`lockholm audit verify` shows the times. Have tenants check the objects that they wrote or deleted then.
+            If there was no failover, find out who can write to the database. A synchronous standby prevents such
+            losses."
       - alert: LockholmBackupStale
         expr: lockholm_problem{kind="BackupStale"} == 1
         for: 30m
@@ -502,6 +512,14 @@ groups:
         annotations:
           summary: The latest keys and users of an HSM cluster may be missing from the backup.
           description: "`lockholm status` shows why the cluster cannot be backed up. If it is locked, have its tenant unlock it."
+      - alert: LockholmReplacedDataKept
+        expr: lockholm_problem{kind="ReplacedDataKept"} == 1
+        for: 60m
+        labels:
+          severity: warning
+        annotations:
+          summary: The data that `lockholm recover` has replaced is still on disk, with keys that may have been deleted since.
+          description: Erase the folder `replaced` in the data folder once you need nothing from it.
       - alert: LockholmNotPromoted
         expr: lockholm_problem{kind="NotPromoted"} == 1
         for: 30m

@@ -1,5 +1,6 @@
 #!/usr/bin/env node
 import type { Command } from 'commander';
+import type { BackupSettings } from './cli/backup/bucket.ts';
 import { EXIT_USAGE, Failure } from './cli/failure.ts';
 import { type Flags, newProgram, resolveDataFolders, runProgram } from './cli/program.ts';
 import type { ServeFlag } from './cli/serve.ts';
@@ -39,6 +40,17 @@ function readSettings(flags: Flags): Settings {
 }
 const isFlag = (row: SettingRow): row is SettingRow & ServeFlag => row.takes !== undefined;
 const flags = settingRows.filter(isFlag);
+
+const backupSettings: BackupSettings = {
+  flags,
+  seal: (given) => settingsFor(given).seal,
+  requireSealOpens: async (given, point) =>
+    (await import('./seal/supervisor/restore-check.ts')).requireSealOpens(settingsFor(given).seal, point),
+  store: settingsFor,
+  bucket: (given, backup) => assertDefined(backupBucket(settingsFor({ ...given, backup })), 'bucket'),
+  key: async (given, findShares) =>
+    (await import('./seal/supervisor/backup-key.ts')).openBackupKey(settingsFor(given), findShares),
+};
 
 /** The commands in help order. Each is imported lazily, because loading them all takes longer than most take to run. */
 const commands = new Map<string, (program: Command) => Promise<void>>([
@@ -100,23 +112,8 @@ const commands = new Map<string, (program: Command) => Promise<void>>([
   ['run', async (program) => (await import('./cli/run.ts')).registerRun(program)],
   ['review', async (program) => (await import('./cli/review.ts')).registerReview(program)],
   ['audit', async (program) => (await import('./cli/audit.ts')).registerAudit(program)],
-  [
-    'backup',
-    async (program) =>
-      (await import('./cli/backup.ts')).registerBackup(program, {
-        flags,
-        seal: (given) => settingsFor(given).seal,
-        requireSealOpens: async (given, point) =>
-          (await import('./seal/supervisor/restore-check.ts')).requireSealOpens(
-            settingsFor(given).seal,
-            point,
-          ),
-        store: settingsFor,
-        bucket: (given, backup) => assertDefined(backupBucket(settingsFor({ ...given, backup })), 'bucket'),
-        key: async (given, findShares) =>
-          (await import('./seal/supervisor/backup-key.ts')).openBackupKey(settingsFor(given), findShares),
-      }),
-  ],
+  ['backup', async (program) => (await import('./cli/backup.ts')).registerBackup(program, backupSettings)],
+  ['recover', async (program) => (await import('./cli/recover.ts')).registerRecover(program, backupSettings)],
   [
     'seal',
     async (program) =>

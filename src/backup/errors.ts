@@ -42,3 +42,13 @@ export const collectDamage =
 
 export const changedPoints = (): BackupError =>
   new BackupError('unavailable', 'another process has changed its points');
+
+/** The repository has later points of this very server, so its data was put back, or is a copy. */
+export class RolledBackError extends BackupError {
+  /** The hash of the newest point. */
+  readonly newestPoint: string;
+  constructor(message: string, newestPoint: string) {
+    super('behind', message);
+    this.newestPoint = newestPoint;
+  }
+}

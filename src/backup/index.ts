@@ -6,6 +6,7 @@ import { progressTable, segmentTable, unsavedKeyTable } from './nodes/records.ts
 import { createBackup } from './operations/create-backup.ts';
 import { deleteBackup } from './operations/delete-backup.ts';
 import { describeBackup } from './operations/describe-backup.ts';
+import { describeRecovery } from './operations/describe-recovery.ts';
 import { beginHandOver, cancelHandOver, describeHandOver } from './operations/hand-over.ts';
 import { listBackups } from './operations/list-backups.ts';
 import { promoteServer } from './operations/promote-server.ts';
@@ -20,6 +21,7 @@ const operatorOperations = (parts: WatchedBackup) =>
   [
     createBackup,
     describeBackup,
+    describeRecovery,
     listBackups,
     deleteBackup,
     pruneBackup,

@@ -1,5 +1,7 @@
 /** The problems of backups, and of a server that was restored from one. */
 
+import { existsSync } from 'node:fs';
+import { replacedPath } from '../platform/files/data-files.ts';
 import type { Problems } from '../platform/service/problems.ts';
 import { idsWhere, listed } from '../platform/service/problems.ts';
 import type { StartContext } from '../settings/start-context.ts';
@@ -37,6 +39,16 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
       advice:
         'Stop it once its successor works. To use it again instead, run `lockholm backup hand-over --cancel`.',
       detect: ({ handOver }) => (handOver.isPaused ? 'the server is handed over' : undefined),
+    },
+    Held: {
+      level: 'unready',
+      minutes: 1,
+      summary:
+        'The server’s data has gone back in time or is a copy, and serving it could lose or revive keys and rights.',
+      advice:
+        '`lockholm recover` says what was lost, and is the way out. If this is a copy that was started by mistake, stop it.',
+      // A held front reports this itself, before it has its parts (server/front/held.ts).
+      detect: () => undefined,
     },
     VolumeBackupStale: {
       level: 'critical',
@@ -87,6 +99,15 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
         '`lockholm status` shows why the cluster cannot be backed up. If it is locked, have its tenant unlock it.',
       detect: ({ continuous }) =>
         listed(continuous?.state.newest?.staleClusters.map(({ clusterId }) => clusterId)),
+    },
+    ReplacedDataKept: {
+      level: 'warning',
+      minutes: 60,
+      summary:
+        'The data that `lockholm recover` has replaced is still on disk, with keys that may have been deleted since.',
+      advice: 'Erase the folder `replaced` in the data folder once you need nothing from it.',
+      detect: ({ settings }) =>
+        existsSync(replacedPath(settings.data)) ? replacedPath(settings.data) : undefined,
     },
     NotPromoted: {
       level: 'warning',

@@ -21,6 +21,7 @@ import type { Attachments } from '../services/ec2/index.ts';
 import { keyTable } from '../services/kms/index.ts';
 import { ContentBucket, contentBucketOf } from '../services/s3/index.ts';
 import { backupBucket } from '../settings/backup.ts';
+import type { Settings } from '../settings/settings.ts';
 import type { StartContext } from '../settings/start-context.ts';
 import type { VolumeClient } from '../volume-host/client.ts';
 import { BackupError } from './errors.ts';
@@ -28,6 +29,7 @@ import type { NodeCommits } from './nodes/node-commits.ts';
 import { PROGRESS_ROW, progressTable } from './nodes/records.ts';
 import { SharedBackup } from './nodes/shared-backup.ts';
 import { listBackups } from './record.ts';
+import type { RepositoryPlace } from './repository/access.ts';
 import type { Suspension } from './restore/suspension.ts';
 import { CleanStop } from './stop/clean-stop.ts';
 import type { HandOver } from './stop/hand-over.ts';
@@ -68,17 +70,26 @@ interface BackupStart extends StartContext, Pick<BackupSource, 'store'> {
   readonly attachments: Attachments;
 }
 
+/** Returns what opens the repository, if that is in a bucket. */
+export async function repositoryBucket(
+  settings: Settings,
+  seal: CallSeal,
+): Promise<RepositoryPlace['bucket']> {
+  const place = backupBucket(settings);
+  if (place === undefined) return undefined;
+  return {
+    settings: place,
+    key: assertDefined((await seal({ call: 'backup-key' })).BackupKey, 'backup key'),
+  };
+}
+
 /** Creates the writers of the repository and of lone snapshots. The repository is not touched before `start`. */
 export async function bindBackup(front: BackupStart) {
   const { settings, live, log, clock, closing, seal, tables, domain, rows, authenticator } = front;
   const { store, postgres, commits, node, leader, audit, journalStore, events, retention } = front;
   const { host, clusters, volumeHost, guard, suspension, handOver, attachments } = front;
   const { data, backup: path } = settings;
-  const place = backupBucket(settings);
-  const bucket = place && {
-    settings: place,
-    key: assertDefined((await seal({ call: 'backup-key' })).BackupKey, 'backup key'),
-  };
+  const bucket = await repositoryBucket(settings, seal);
   if (path !== null && !bucket && relative(data, path).split(sep)[0] !== '..')
     throw new BackupError(
       'target',
@@ -92,6 +103,7 @@ export async function bindBackup(front: BackupStart) {
   const source: BackupSource = {
     data,
     node: journal.name,
+    writer: node,
     clock,
     store,
     rows,
@@ -139,7 +151,7 @@ export async function bindBackup(front: BackupStart) {
     },
     behind(error: BackupError) {
       refusal = error;
-      // The supervisor restarts the front, which then refuses to start and so ends the server.
+      // The supervisor restarts the front, which is then held, or refuses to start.
       if (isStarted) process.exit(1);
     },
   };

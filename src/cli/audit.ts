@@ -1,7 +1,6 @@
 import type { Command } from 'commander';
 import { registerCheckpoint } from './audit/checkpoint.ts';
 import { registerExport } from './audit/export.ts';
-import { registerNewLog } from './audit/new-log.ts';
 import { registerOperator } from './audit/operator.ts';
 import { registerRepair } from './audit/repair.ts';
 import { registerShow } from './audit/show.ts';
@@ -19,7 +18,6 @@ export function registerAudit(program: Command): void {
   registerOperator(audit);
   registerVerify(audit);
   registerCheckpoint(audit);
-  registerNewLog(audit);
   registerRepair(audit);
   registerExport(audit);
 }

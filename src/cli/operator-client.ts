@@ -2,6 +2,7 @@
 
 import { stat } from 'node:fs/promises';
 import { type IncomingMessage, request } from 'node:http';
+import { HELD, type Hold } from '../backup/recover/hold.ts';
 import { findOperatorSocket } from '../operator/socket.ts';
 import type { ExactInput, OperatorName, OperatorOutput } from '../platform/service/operator/api.ts';
 import { waitingFor } from '../seal/state.ts';
@@ -39,7 +40,7 @@ export async function callUnchecked<Output>(
   });
   if (status === 200) return JSON.parse(body) as Output;
   const { code, message = `The server answered ${status} to ${operation}: see its log.` } = refusalOf(body);
-  throw new OperatorFailure(message, code);
+  throw new OperatorFailure(message, code, code === HELD ? JSON.parse(body).hold : undefined);
 }
 
 /** Like `callOperator`, but returns undefined if the server is unreachable, for commands that work without one. */
@@ -56,11 +57,12 @@ export async function askServer<Name extends OperatorName, const Given>(
   }
 }
 
-/** A sealed server's port is closed. If one runs on `data`, returns a new line with what it waits for. */
+/** A sealed or held server's port is closed. If one runs on `data`, returns a new line with what it waits for. */
 export const sealedHint = (data: string): Promise<string> =>
   callOperator(data, 'DescribeSeal', {}, 2000).then(
     (state) => (state.Sealed ? `\nIn ${data}: ${waitingFor(state)}` : ''),
-    () => '',
+    (error: unknown) =>
+      error instanceof OperatorFailure && error.hold ? `\nIn ${data}: ${error.message}` : '',
   );
 
 /** Returns why the server on `data` is not ready, if it gives a reason. Unlike a call, this needs no database. Never rejects. */
@@ -74,8 +76,11 @@ export const unreadyReason = (data: string): Promise<string | undefined> =>
 /** A call that the server refused. */
 export class OperatorFailure extends Failure {
   readonly code: string | undefined;
-  constructor(message: string, code: string | undefined) {
+  /** Set if the server is held. */
+  readonly hold: Hold | undefined;
+  constructor(message: string, code: string | undefined, hold?: Hold) {
     super(message);
+    this.hold = hold;
     this.code = code;
   }
 }

@@ -1,11 +1,10 @@
 import type { Command } from 'commander';
-import { type RequestOptions, withRequestOptions, writeRequest } from './custodians/request.ts';
 import { Failure } from './failure.ts';
 import { callOperator } from './operator-client.ts';
 import { print, printJson, printTable } from './output.ts';
 import { addServerOptions } from './program.ts';
 
-interface Options extends RequestOptions {
+interface Options {
   readonly data: string;
   readonly json?: boolean;
 }
@@ -17,18 +16,6 @@ export function registerRows(program: Command): void {
   addServerOptions(
     rows.command('check').description('compare the database with the journal, and list the refused rows'),
   ).action(check);
-  const accept = rows
-    .command('accept')
-    .description('use the refused rows as they are, although that may undo revocations')
-    .argument('<digest>', 'the digest that "rows check" printed');
-  addServerOptions(withRequestOptions(accept)).action(
-    async (Digest: string, { data, json, ...options }: Options) => {
-      if (await writeRequest(data, 'AcceptRows', { Digest }, options)) return;
-      const output = await callOperator(data, 'AcceptRows', { Digest });
-      if (json) printJson(output);
-      else print(`Rows accepted: ${output.Count}. ${RESTART} Then repeat the changes that were undone.`);
-    },
-  );
 }
 
 async function check({ data, json }: Options): Promise<void> {
@@ -51,7 +38,7 @@ async function check({ data, json }: Options): Promise<void> {
           : []),
         'Find out who can write to the database. Then put the right rows back, or restore a backup.',
         'Delete a revived row, and copy an old or missing one from a backup: docs/operate/refused-rows.md',
-        `To use them as they are, which may undo revocations: lockholm rows accept ${Digest}`,
+        `To use them as they are (digest ${Digest}), which may undo revocations: lockholm recover`,
       ].join('\n'),
     );
   if (Held) throw new Failure(`No row is refused now, but some were at the start. ${RESTART}`);

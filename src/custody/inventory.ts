@@ -144,7 +144,8 @@ export const dataFolderFiles: Files = [
     { harmless: 'It opens nothing stored. To impersonate the server, a client must call the thief.' },
   ],
   [/^(?:journal|volume-captures|hsm-marks)\//, noSecret],
-  [/^tree-heads\.json$/, noSecret],
+  [/^(?:history|recover)\.json$/, noSecret],
+  [/^(?:replaced|recovering)\//, 'rows'],
   [/^(?:front-)?lock\.(?:db|db-journal|pid)$/, noSecret],
   [/^(?:VERSION|node|config|erasure-failed|restore\.json|unsaved-keys\.json|later-calls\.jsonl)$/, noSecret],
 ];

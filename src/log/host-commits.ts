@@ -6,16 +6,13 @@ import type { Rows } from '../platform/database/rows-contract.ts';
 import { settingTable } from '../platform/database/table.ts';
 
 /** A copy that keeps running prunes the position of the host's commit. A row therefore records that it lacked one. */
-export const commitsForHosts = ({ commits }: Pick<PostgresStore, 'commits'>, rows: Rows): Commits => ({
+export const commitsForHosts = ({ gate }: Pick<PostgresStore, 'gate'>, rows: Rows): Commits => ({
   get lastLine() {
-    return commits.lastLine;
+    return gate.lastLine;
   },
   async lacks(line, host) {
     const id = `host-ahead/${host}`;
-    const [lacks, [record]] = await Promise.all([
-      commits.lacks(line),
-      rows.getTogether([[settingTable, id]]),
-    ]);
+    const [lacks, [record]] = await Promise.all([gate.lacks(line), rows.getTogether([[settingTable, id]])]);
     if (lacks === undefined || lacks === (record !== undefined)) return record !== undefined;
     const change = record ? settingTable.delete(record) : settingTable.insert(id, {});
     // If this fails, the answer is still right, and the next exchange repeats the change.

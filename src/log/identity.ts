@@ -12,20 +12,29 @@ export interface Identity {
   readonly server: string;
   /** It changes at every restore, because a restore may lose entries and rows. */
   readonly log: string;
+  /** The ids of the last logs before this one. */
+  readonly earlier?: readonly string[] | undefined;
 }
 
-/** `logAccepted` is when `audit new-log` last ran, in ms since the epoch. */
+/** How many earlier logs are remembered. */
+export const KEPT_LOGS = 16;
+
+/** `logAccepted` is when `lockholm recover` last began a log, in ms since the epoch. */
 const identityTable = settingTable.as<Identity & { readonly logAccepted?: number }>();
 const ROW_ID = 'identity';
 
 /** The ids that stand for a removed row until its removal is accepted. */
 const standIns = new WeakMap<Rows, Identity>();
 
+/** Returns undefined if the ids do not exist yet, or their row was removed. */
+export const getIdentity = async (rows: Pick<Rows, 'get'>): Promise<Identity | undefined> =>
+  (await rows.get(identityTable, ROW_ID))?.value;
+
 /** Returns the ids, and creates them on first use. If the row was removed, the approval that accepts this needs ids too. */
 export const ensureIdentity = (rows: Rows): Promise<Identity> =>
   retryConflicts(async () => {
-    const stored = await rows.get(identityTable, ROW_ID);
-    if (stored !== undefined) return { server: stored.value.server, log: stored.value.log };
+    const stored = await getIdentity(rows);
+    if (stored !== undefined) return { server: stored.server, log: stored.log };
     const [head] = await rows.getTogether([[treeTable, TREE_ROW]]);
     const [, server = randomUUID(), log = randomUUID()] = head?.value.origin.split('/') ?? [];
     const identity = standIns.getOrInsert(rows, { server, log });
@@ -42,6 +51,7 @@ export async function beginNewLog(rows: Rows, logAccepted?: number): Promise<Row
     ...stored?.value,
     server: stored?.value.server ?? randomUUID(),
     log: randomUUID(),
+    earlier: stored ? [...(stored.value.earlier ?? []), stored.value.log].slice(-KEPT_LOGS) : [],
     ...(logAccepted !== undefined && { logAccepted }),
   });
 }

@@ -8,8 +8,8 @@ import type { Audit } from '../platform/audit/open-audit.ts';
 import type { Rows } from '../platform/database/rows-contract.ts';
 import type { Problems } from '../platform/service/problems.ts';
 import { listed } from '../platform/service/problems.ts';
+import { type Gap, listGaps } from './history/gaps.ts';
 import type { offerJournal } from './journal-token.ts';
-import { lossAcceptedAt } from './lost-commits.ts';
 import type { ServerTree, TreeStatus } from './tree/tree.ts';
 
 export interface WatchedLog {
@@ -24,18 +24,17 @@ export interface WatchedLog {
 
 interface LogState {
   readonly tree: TreeStatus;
-  /** In ms since the epoch; 0 if no loss of commits was ever accepted. */
-  readonly lossAccepted: number;
+  readonly lastGap: Gap | undefined;
 }
 
 export const logProblems: Problems<WatchedLog, LogState> = {
-  read: async ({ tree, rows }) => ({ tree: await tree.status(), lossAccepted: await lossAcceptedAt(rows) }),
+  read: async ({ tree, rows }) => ({ tree: await tree.status(), lastGap: (await listGaps(rows)).at(-1) }),
   kinds: {
     StartedOnRefusedRows: {
       level: 'unready',
       minutes: 0,
       summary: 'The server started on rows that contradict the journal, so it serves only its operator.',
-      advice: 'Follow `lockholm rows check`, then restart the server.',
+      advice: 'Follow `lockholm recover`, then restart the server.',
       detect: ({ freshRows }) =>
         freshRows.mode === 'held' ? 'rows of the database contradict the journal' : undefined,
     },
@@ -72,7 +71,7 @@ export const logProblems: Problems<WatchedLog, LogState> = {
       summary: 'No checkpoints of the log are signed, so later changes to it could not be detected.',
       advice:
         'If `lockholm status` shows a full disk or an outage, fix that. Otherwise run `lockholm audit verify`. If the journal or the database was changed or put back, treat it as an intrusion. ' +
-        'Restore a backup, or accept the journal as it is with `lockholm audit new-log`.',
+        'Restore a backup, or accept the journal as it is with `lockholm recover`.',
       detect: (_, state) => state?.tree.problem,
     },
     TilesLost: {
@@ -80,7 +79,7 @@ export const logProblems: Problems<WatchedLog, LogState> = {
       minutes: 0,
       summary: 'Hashes of expired entries are damaged or missing, so older checkpoints may no longer verify.',
       advice:
-        'The log names them. Copy them from a restored backup, or begin a new log with `lockholm audit new-log`.',
+        'The log names them. Copy them from a restored backup, or begin a new log with `lockholm recover`.',
       detect: ({ tree }) => (tree.tiles.lost.size > 0 ? `${tree.tiles.lost.size} bundles` : undefined),
     },
     WitnessDisagrees: {
@@ -90,7 +89,7 @@ export const logProblems: Problems<WatchedLog, LogState> = {
       advice:
         'Either the log was put back or rewritten, or the witness is wrong. Run `lockholm audit verify` with a checkpoint ' +
         'that you saved, and ask the other witnesses. If it was put back, revoked access works again: restore a backup, ' +
-        'or accept the loss with `lockholm audit new-log`.',
+        'or accept the loss with `lockholm recover`.',
       detect: (_, stored) => witnessProblems(stored, true),
     },
     WitnessFailing: {
@@ -102,15 +101,17 @@ export const logProblems: Problems<WatchedLog, LogState> = {
         'The server retries each minute.',
       detect: (_, stored) => witnessProblems(stored, false),
     },
-    CommitsLost: {
+    JournalGap: {
       level: 'warning',
       minutes: 0,
-      summary:
-        'A loss of commits was accepted within the last seven days, so revoked rights may be valid again.',
+      summary: 'Within the last day the database lost events, and perhaps objects.',
       advice:
-        '`lockholm audit tail --event LostCommitsAccepted` shows when. Have every tenant repeat the revocations ' +
-        'and the disabling of keys from the time before the failover.',
-      detect: ({ clock }, state) => inLastWeek(clock, state?.lossAccepted),
+        '`lockholm audit verify` shows the times. Have tenants check the objects that they wrote or deleted then. ' +
+        'If there was no failover, find out who can write to the database. A synchronous standby prevents such losses.',
+      detect: ({ clock }, state) => {
+        const { to = 0 } = state?.lastGap ?? {};
+        return to > clock.now() - DAY_MS ? `last at ${new Date(to).toISOString()}` : undefined;
+      },
     },
   },
 };

@@ -1,6 +1,6 @@
 /** The front: the process that serves clients. The supervisor starts it and sends it the settings. */
 
-import { BackupError } from '../backup/errors.ts';
+import { BackupError, RolledBackError } from '../backup/errors.ts';
 import { EarlierFormError } from '../core/earlier-form.ts';
 import { ServiceError } from '../core/errors.ts';
 import { JsonLog } from '../core/log.ts';
@@ -21,6 +21,7 @@ import { VolumeClient } from '../volume-host/client.ts';
 import { ListenError } from './endpoint.ts';
 import { EnginePairs } from './front/engines.ts';
 import { Front } from './front/front.ts';
+import { holdSingleServer } from './front/held.ts';
 import { createHsmHosts } from './front/hosts.ts';
 import { isWorthWaiting, waitForDatabase } from './front/postgres.ts';
 import { exitWithParent, FATAL_EXIT, listenToSupervisor } from './ipc.ts';
@@ -80,6 +81,15 @@ async function halt({ message }: Error): Promise<void> {
   process.exit(FATAL_EXIT);
 }
 
+/** The next front of a node is held at the gate. That of a single server starts on the data that replaces its own. */
+async function holdAndRestart(error: RolledBackError): Promise<void> {
+  // The hosts of a single server that has served still have its files open.
+  if (hasLocalHosts() && supervisor.wasReady())
+    return halt(new Error(`${error.message} Start it again, and run: lockholm recover`));
+  if (hasLocalHosts()) await holdSingleServer(error, settings, log);
+  process.exit(1);
+}
+
 async function drain(isStop: boolean): Promise<void> {
   const graceMs = settings.drainTimeout * 1000;
   if (!isStop) await front?.close(graceMs);
@@ -90,9 +100,14 @@ async function drain(isStop: boolean): Promise<void> {
 const wasReady = supervisor.wasReady();
 try {
   if (settings.store !== null) await waitForDatabase(settings.store, settings, wasReady, log);
-  front = await Front.start(live, { pairs, hsmHost, volumeHost, seal: seal.call, halt }, log);
+  front = await Front.start(
+    live,
+    { pairs, hsmHost, volumeHost, seal: seal.call, halt, wasServing: wasReady },
+    log,
+  );
   if (front !== undefined) supervisor.ready(front.addresses);
 } catch (thrown) {
+  if (thrown instanceof RolledBackError) await holdAndRestart(thrown);
   const error = isDiskFull(thrown) ? diskFull(settings.data, thrown) : thrown;
   const refusal = REFUSALS.some((kind) => error instanceof kind);
   log.error('the front did not start', refusal ? { reason: (error as Error).message } : { error });

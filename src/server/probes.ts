@@ -26,7 +26,7 @@ export function httpServer(
 /** Reports the server as alive but not ready, until the returned function is called. Rejects with ListenError. */
 export async function answerProbes(
   address: ListenAddress,
-  problem: 'Sealed' | 'Starting',
+  problem: 'Sealed' | 'Starting' | 'Held',
   reason: string,
 ): Promise<() => void> {
   const metrics = `# TYPE lockholm_problem gauge\nlockholm_problem{kind="${problem}"} 1\n`;

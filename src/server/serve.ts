@@ -3,6 +3,7 @@
 import { existsSync, rmSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { isatty } from 'node:tty';
+import { isReplacing } from '../backup/recover/replace-data.ts';
 import type { RunningServer } from '../cli/serve.ts';
 import { refuseEarlierFolder } from '../convert/earlier-folder.ts';
 import { assertDefined } from '../core/ids.ts';
@@ -163,7 +164,8 @@ async function checkInit(path: string): Promise<void> {
 /** Marks and locks the folder, and creates the seal of a new one. */
 async function claimDataFolder(settings: Settings): Promise<{ data: string; unlock: () => void }> {
   const { path: data } = await openDataFolder(settings.data);
-  if (settings.store !== null) return { data, unlock: await lockDataFolder(data, 'lock') };
+  if (settings.store !== null || isReplacing(data))
+    return { data, unlock: await lockDataFolder(data, 'lock') };
   requireWholeFolder(data);
   if (!holdsData(data) && existsSync(hsmsPath(data)))
     throw new DataFolderError(

@@ -22,13 +22,6 @@ const optionalDatabase: Parser<string | null> = (raw, folder) => {
   return url.href;
 };
 
-const optionalCommit: Parser<string | null> = (raw) => {
-  if (raw === '') return null;
-  if (!/^[0-9a-f-]{36}$/.test(String(raw)))
-    throw new NotAllowed('it must be the id that the error has named');
-  return String(raw);
-};
-
 /** A smaller number lacks its unit, and would make the node refuse every upload. */
 const optionalSize: Parser<number> = (raw, folder) =>
   String(raw) === '0' ? 0 : size('1MiB', '1024TiB')(raw, folder);
@@ -50,15 +43,6 @@ export const storeRows: readonly SettingRow[] = [
     default: '',
     defaultText: 'the password in the URL',
     parse: optionalPath,
-    needsApproval: false,
-    isShared: false,
-  }),
-  row('acceptLostCommit', {
-    takes: '<id>',
-    description: 'use the database of --store although it has lost this commit, which an error has named',
-    default: '',
-    defaultText: 'none',
-    parse: optionalCommit,
     needsApproval: false,
     isShared: false,
   }),

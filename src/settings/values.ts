@@ -10,8 +10,6 @@ export interface Settings extends ServiceSettings {
   /** The URL of a PostgreSQL database, which may contain a password; null for SQLite. */
   readonly store: string | null;
   readonly storePasswordFile: string | null;
-  /** The id of a commit that the database has lost, with which the operator lets nodes use it again. */
-  readonly acceptLostCommit: string | null;
   /** The bytes that the database has room for; 0 if that is not known. */
   readonly storeSize: number;
   /** The number of nodes that this `lockholm serve` runs. */

@@ -154,7 +154,7 @@ for (const open of [onSqlite, onPostgres])
       assert.match(metrics, /^lockholm_problem\{kind="RowsRefused"[^}]*\} 1$/m);
       const { code, stderr } = await run(server, 'rows', 'check');
       assert.equal(code, 1);
-      assert.match(stderr, /lockholm rows accept \w{32}/);
+      assert.match(stderr, /digest \w{32}.*lockholm recover/);
       const verified = await verifyAs(credentials);
       assert.match(verified.stderr, /refuses rows of your account/);
       assert.equal(verified.code, 3);
@@ -181,7 +181,7 @@ for (const open of [onSqlite, onPostgres])
 
       const { Digest, Rows } = await check(server);
       assert(Rows.some(({ Kind, Table }) => Kind === 'missing' && Table === 'declaration'));
-      assert.match((await run(server, 'rows', 'accept', Digest)).stderr, /cannot do this alone/);
+      assert.match((await run(server, 'recover', '--yes')).stderr, /cannot do this alone/);
       await assert.rejects(runApproved(server.data, 'AcceptRows', { Digest: 'other' }), /not the rows/);
       await runApproved(server.data, 'AcceptRows', { Digest });
       await server.kill();

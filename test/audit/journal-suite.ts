@@ -223,11 +223,7 @@ export function journalSuite(name: string, prepare: (t: TestContext) => Promise<
       await journal.journalCommits(rows).commit({ put: [row('b')], event: event() });
       await journal.catchUp();
       const snapshot = await snapshotLog({ store: cut.journal, authenticator });
-      const found = [
-        await cut.rows.next(),
-        await collect(snapshot.read(0)),
-        await collect(snapshot.unnumbered()),
-      ];
+      const found = [await cut.rows.next(), await collect(snapshot.read(0)), snapshot.unnumbered];
       await cut.rows.close();
       assert.deepEqual(found.map(ids), [['a'], [numbered.id], [committed.id, appended.id]]);
       await journal.close();

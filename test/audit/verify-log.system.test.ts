@@ -111,8 +111,11 @@ test('a kill while the tree is extended raises no alarm', async () => {
   for (const _ of [1, 2]) {
     await encrypt(server, credentials, 100);
     const [front = 0] = processesOf(server.pid, 'server/front');
-    // The node saves the head after the commit of the digests, and before the commit that adds them to the tree.
-    const watcher = watch(server.data, (_, name) => name?.startsWith('tree-heads') && watcher.emit('saving'));
+    // The node saves the head after it has extended the tree, and before it stores the checkpoint.
+    const watcher = watch(
+      server.data,
+      (_, name) => name?.startsWith('history.json') && watcher.emit('saving'),
+    );
     const interrupted = checkpoint(server).catch(() => undefined);
     await once(watcher, 'saving').finally(() => watcher.close());
     process.kill(server.pid, 'SIGSTOP');

@@ -209,7 +209,7 @@ test('after a restore in place, volumes have their present content, and a new re
   await attach(volume);
   await operator('PruneBackup');
   await server.stop();
-  const [name, at] = [new URL(url).pathname.slice(1), new Date().toISOString()];
+  const name = new URL(url).pathname.slice(1);
   await sql(new URL('/postgres', url).href, `CREATE DATABASE ${name}_past TEMPLATE ${name}`);
 
   server = await start('third', '--store', url, ...backup, ...host.args);
@@ -224,7 +224,7 @@ test('after a restore in place, volumes have their present content, and a new re
   await server.stop();
 
   const past = ['--store', `${url}_past`];
-  const marked = await restore('marked', ...past, '--in-place', '--at', at);
+  const marked = await lockholm(['recover', '--keep', '--yes', '--data', path('marked')]);
   assert.equal(marked.code, 0, marked.stderr);
   await host.stop('SIGTERM');
   rmSync(path('third-host', 'volume-host-owner'));

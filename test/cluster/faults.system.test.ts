@@ -3,9 +3,8 @@
  * `npm run soak:nodes` repeats each fault FAULT_ROUNDS times.
  */
 import assert from 'node:assert/strict';
-import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { type Result, until } from '../../tools/cluster/checker.ts';
+import type { Result } from '../../tools/cluster/checker.ts';
 import { type S3Call, s3Caller } from '../s3/s3-raw.ts';
 import { assertLinearizable } from '../support/linearizability.ts';
 import {
@@ -17,7 +16,7 @@ import {
 } from '../support/linearizability-workloads.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { faults, needsDisk, restartBehindHaproxy, whileLosingAnswers } from './faults.ts';
-import { type SiteNode, startSite } from './site.ts';
+import { startSite } from './site.ts';
 
 await requirePrograms('postgres', 'haproxy', 'unshare');
 const ROUNDS = Number(process.env.FAULT_ROUNDS ?? 1);
@@ -82,32 +81,3 @@ test('a rolling restart behind HAProxy fails no call of a stock SDK', async () =
 
 test('everything that was acknowledged has outlasted the later faults', async () =>
   assert.deepEqual(await checker.verifyAll(), { lost: [], misrecorded: [] }));
-
-test('a failover that lost commits stops all nodes until the loss is accepted, and the checker finds it', async () => {
-  const standby = await site.startStandby();
-  await standby.stop();
-  let missing: readonly string[] = [];
-  const load = await checker.load(clients, async ({ calls }) => {
-    await site.primary().stop('immediate');
-    await standby.start();
-    // A call that is still running can write its event to the new primary.
-    missing = [...calls].map((call) => `${call} is missing in the log`);
-    await site.failOver(standby);
-    await until('all nodes have stopped', () =>
-      nodes.every(({ server }) => /^lockholm: .*has lost acknowledged commits/m.test(server.logged())),
-    );
-  });
-  assert.deepEqual(load.stale, []);
-  const [node] = nodes as [SiteNode];
-  const [, commit = ''] = /lacks commit ([0-9a-f-]{36})/.exec(node.server.logged()) ?? [];
-  await node.stop();
-  await assert.rejects(node.start([], join(site.folder, 'newcomer')), /--accept-lost-commit/);
-  await node.start(['--accept-lost-commit', commit]);
-  const { lost, misrecorded } = await checker.verifyAll();
-  assert.ok(lost.length > 0);
-  assert.ok(missing.length > 0);
-  assert.deepEqual(misrecorded.slice(0, missing.length), missing);
-  assert.ok(misrecorded.every((line) => line.endsWith('is missing in the log')));
-  const counts = [1, load.calls.size, load.failed.length, load.checks, lost.length, 0, misrecorded.length];
-  table.set('a failover loses commits, which is detected', counts);
-});

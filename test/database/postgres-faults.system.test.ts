@@ -2,16 +2,19 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync, renameSync, rmSync } from 'node:fs';
+import { renameSync, rmSync } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
-import { basename, dirname, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { after, type TestContext, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { inspect } from 'node:util';
+import { countOpening } from '../../src/backup/recover/reconciler.ts';
 import { connectToStore } from '../../src/cli/database.ts';
 import { commitsForHosts } from '../../src/log/host-commits.ts';
+import { PostgresJournalStore } from '../../src/platform/audit/journal/postgres-store.ts';
 import { parsePostgresUrl } from '../../src/platform/database/postgres/address.ts';
-import { openPostgresStore } from '../../src/platform/database/postgres/store.ts';
+import { enterGate } from '../../src/platform/database/postgres/gate.ts';
+import { openPostgresStore, type PostgresStore } from '../../src/platform/database/postgres/store.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import { waitFor } from '../support/cloudhsm.ts';
 import { lockholm } from '../support/command-line.ts';
@@ -29,6 +32,14 @@ async function open(t: TestContext, url: string, options?: Parameters<typeof ope
   const store = await openPostgresStore(parsePostgresUrl(url), options);
   t.after(() => store.close());
   return store;
+}
+/** A front compares the database before it opens the gate. */
+function opensGate({ database, gate }: PostgresStore): void {
+  database.onGated = async () => {
+    const own = gate.connect();
+    await enterGate(own, countOpening).then((head) => gate.pass(head), assert.ifError);
+    await own.close();
+  };
 }
 const withPort = (url: string, port: number) => url.replace(`:${postgres.port}/`, `:${port}/`);
 
@@ -110,6 +121,7 @@ test('a commit whose answer is lost succeeds, and is applied once', async (t) =>
 test('a commit waits for a database that restarts', async (t) => {
   const store = await open(t, await postgres.createDatabase());
   await store.commit({ put: [row('a')] });
+  opensGate(store);
   await postgres.stop('immediate');
   await Promise.all([store.commit({ put: [row('b')] }), postgres.start()]);
   assert.deepEqual(ids(await store.scan('key', '', { limit: 9 })), ['a', 'b']);
@@ -127,66 +139,31 @@ async function loseCommitsOf(work: () => Promise<unknown>): Promise<void> {
   await postgres.start();
 }
 
-test('lost commits are detected, even after another node has reused their positions', async (t) => {
+test('after a restart nothing passes the gate, and then only the nodes that have checked the database write', async (t) => {
   const url = await postgres.createDatabase();
-  const [reader, caching, writer] = [await open(t, url), await open(t, url), await open(t, url)];
-  await writer.commit({ put: [row('kept')] });
-  await loseCommitsOf(async () => {
-    await writer.commit({ put: [row('lost')] });
-    assert.equal(await reader.position(), '2');
-    assert.ok(await caching.get('key', 'lost'));
-  });
+  const [checking, sleeping] = [await open(t, url), await open(t, url)];
+  await checking.commit({ put: [row('kept')] });
+  opensGate(sleeping);
+  await loseCommitsOf(() => sleeping.commit({ put: [row('lost')] }));
+  sleeping.database.onGated = undefined;
   const newcomer = await open(t, url);
-  for (const id of ['x', 'y']) await newcomer.commit({ put: [row(id)] });
+  const calls = [
+    newcomer.get('key', 'kept'),
+    newcomer.getTogether([row('kept')]),
+    newcomer.scan('key', '', { limit: 1 }),
+    newcomer.count('key', ''),
+    newcomer.changes('0', 1),
+    newcomer.position(),
+    newcomer.commit({ put: [row('x')] }),
+    new PostgresJournalStore(newcomer).append({ data: Buffer.alloc(1), mac: Buffer.alloc(1) }),
+  ];
+  await Promise.all(calls.map((call) => assert.rejects(call, /checking that it has lost nothing/)));
 
-  await assert.rejects(writer.commit({ put: [row('late')] }), isCode('corrupt'));
-  await assert.rejects(caching.position(), /has lost acknowledged commits/);
-  await assert.rejects(reader.position(), /has lost acknowledged commits/);
-  await assert.rejects(reader.get('key', 'kept'), isCode('corrupt'));
-  assert.equal((await reader.failed).code, 'corrupt');
-  assert.deepEqual(ids(await newcomer.scan('key', '', { limit: 9 })), ['kept', 'x', 'y']);
-  await assert.rejects(newcomer.position(), /which a node has seen/);
-});
-
-test('the commit that the error names can be accepted, although the node has seen a later one', async (t) => {
-  const url = await postgres.createDatabase();
-  const store = await open(t, url);
-  let seen: unknown[] = [];
-  await loseCommitsOf(async () => {
-    await store.commit({ put: [row('a')] });
-    seen = Object.values((await sql(url, 'SELECT schema, position, mark FROM lockholm.head'))[0] ?? {});
-    await store.commit({ put: [row('b')] });
-  });
-  // A statement that is sent again still has the mark of its first attempt.
-  await assert.rejects(store.database.query('SELECT lockholm.checked_head($1, $2, $3)', seen));
-  const [, mark = ''] = /lacks commit ([0-9a-f-]{36})/.exec((await store.failed).message) ?? [];
-  await open(t, url, { acceptLoss: { mark, custodians: 'custodian-rules' } });
-});
-
-test('a loss is found from the file of a stopped node, and refused by all until it is accepted', async (t) => {
-  const [url, other] = [await postgres.createDatabase(), await postgres.createDatabase()];
-  const [file, second] = [postgres.writeFile('first-node', ''), postgres.writeFile('second-node', '')];
-  const sleeper = await open(t, url);
-  await loseCommitsOf(async () => {
-    for (const path of [file, second]) {
-      const store = await open(t, url, { file: path });
-      await store.commit({ put: [row(basename(path))] });
-      await store.close();
-    }
-    await sleeper.position();
-  });
-  const lost = readFileSync(file, 'utf8').trim().split(' ')[3] ?? '';
-  const accepting = (mark: string) => ({ acceptLoss: { mark, custodians: 'custodian-rules' } });
-  const namesIt = new RegExp(`lacks commit ${lost}.*--accept-lost-commit`);
-  await open(t, other, { file: postgres.writeFile('moved-node', readFileSync(file, 'utf8')) });
-  await assert.rejects(open(t, url, { file }), namesIt);
-  await assert.rejects(open(t, url), namesIt);
-  await assert.rejects(open(t, url, accepting(crypto.randomUUID())), namesIt);
-
-  await open(t, url, accepting(lost));
-  await assert.rejects(sleeper.position(), isCode('corrupt'));
-  await sleeper.failed;
-  await open(t, url, { file: second });
+  opensGate(checking);
+  for (const id of ['x', 'y']) await checking.commit({ put: [row(id)] });
+  await assert.rejects(newcomer.commit({ put: [row('z')] }), /this node is checking/);
+  // The position of the lost commit has been used again.
+  await assert.rejects(sleeping.position(), /lacks commit/);
 });
 
 test('a standby is not read until it is promoted', async (t) => {
@@ -206,6 +183,7 @@ test('a standby is not read until it is promoted', async (t) => {
     store.commit({ put: [row('b')] }),
   ];
   await Promise.all(calls.map((call) => assert.rejects(call, isCode('unavailable'))));
+  opensGate(store);
   await sql(url, 'SELECT pg_promote()');
   assert.deepEqual(await store.commit({ put: [row('b')] }), { position: '2' });
 });
@@ -347,7 +325,7 @@ test("a copy of the database stays away from a host after it has pruned the host
   const lacks = async (line: string, host = 'host:1') =>
     commitsForHosts(store, await openRows(store, authenticator)).lacks(line, host);
   await store.commit({ put: [row('a')] });
-  const own = store.commits.lastLine;
+  const own = store.gate.lastLine;
   const original = own.replace(/\S+\n$/, `${crypto.randomUUID()}\n`);
   assert.deepEqual([await lacks(own), await lacks(original)], [false, true]);
   await sql(

@@ -11,6 +11,7 @@ import { KMS } from '@aws-sdk/client-kms';
 import { initRepository } from '../../src/backup/repository/folder.ts';
 import { newestSchema } from '../../src/platform/database/sqlite/migrate.ts';
 import { until } from '../backup/site.ts';
+import { startHeld } from '../recover/held.ts';
 import { lockholm } from '../support/command-line.ts';
 import { lockholmFunction, runShell, serveFunction, shellBlocks } from '../support/documents.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';
@@ -33,7 +34,7 @@ const blockWith = (page: string, text: string): string =>
 const kmsOf = (endpoint: string, credentials: Awaited<ReturnType<typeof createRootKey>>) =>
   new KMS({ endpoint, credentials, region: 'us-east-1', maxAttempts: 1 });
 
-test('a database is restored, and one that was put back is refused until it is marked', async (t) => {
+test('a database is restored, and one that was put back is held until it is kept', async (t) => {
   const [seal, repository] = [join(cwd, 'seal'), join(cwd, 'repository')];
   await initRepository(repository, 'repo');
   const start = async (...args: readonly string[]) => {
@@ -66,23 +67,26 @@ test('a database is restored, and one that was put back is refused until it is m
   await sql(await postgres.createDatabase(), `CREATE DATABASE ${name}_past TEMPLATE ${name}`);
   const node = await start('--store', url);
   await kmsOf(node.endpoint, credentials).createKey({});
-  const mark = ['backup', 'restore', repository, '--in-place', '--at', new Date().toISOString()];
-  assert.match(
-    (await lockholm([...mark, '--store', url, '--data', join(cwd, 'x')])).stderr,
-    /has running nodes/,
-  );
+  await lockholm(['recover', '--keep', '--yes', '--data', join(cwd, 'x')]);
+  const early = startProcess({ data: join(cwd, 'x'), args: ['--seal', seal, '--store', url] });
+  await assert.rejects(early, /has running nodes/);
   await node.stop();
   // The copy grows past the repository's point, so only its events differ.
   const unaware = await start('--store', past, '--backup', '');
   for (let i = 0; i < 30; i++) await kmsOf(unaware.endpoint, credentials).listKeys({});
   await unaware.stop();
   await sql(past, 'UPDATE lockholm.head SET position = position + 1000');
-  await assert.rejects(start('--store', past), /behind its backup repository.*--in-place/);
+  const held = await startHeld(join(cwd, 'held'), ['--seal', seal, '--backup', repository, '--store', past]);
+  const asked = await lockholm(['recover', '--yes', '--data', held.data]).finally(held.stop);
+  assert.match(
+    held.logged() + asked.stderr,
+    /behind its backup repository.*changes that the repository lacks/s,
+  );
 
   const logId = () =>
     sql(past, "SELECT content FROM lockholm.stored_row WHERE tbl = 'setting' AND id = 'identity'");
   const before = await logId();
-  assert.match(await run('--in-place', past), /went back in time.*Review and resume.*is resumed/s);
+  assert.match(await run('--keep', past), /later changes are lost.*is resumed/s);
   assert.notDeepEqual(await logId(), before);
 
   const back = await lockholm(['backup', 'restore', repository, '--store', '', '--data', join(cwd, 'back')]);

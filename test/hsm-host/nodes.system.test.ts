@@ -4,6 +4,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { KMS } from '@aws-sdk/client-kms';
+import { HistoryFile } from '../../src/log/history/history-file.ts';
 import { keyInStore } from '../custody/key-in-store.ts';
 import { temporaryFolder } from '../operator/node.ts';
 import { HsmUser, waitFor } from '../support/cloudhsm.ts';
@@ -57,10 +58,8 @@ test('a cluster that is made through a follower is active on every node, and ser
 });
 
 test('the host keeps the last commit of the nodes, by which a copy of the database knows to stay away', async () => {
-  const [kept, own] = await Promise.all(
-    [join(folder.path, 'hsms'), leader.data].map((data) => readFile(join(data, 'last-commit'), 'latin1')),
-  );
-  assert.equal(kept?.split(' ')[0], own?.split(' ')[0]);
+  const kept = await readFile(join(folder.path, 'hsms', 'last-commit'), 'latin1');
+  assert.equal(kept.split(' ')[0], new HistoryFile(leader.data).content.history?.commit.id);
 });
 
 test('a follower has the leader make a backup', async () => {

@@ -5,6 +5,7 @@ import { cp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, type TestContext } from 'node:test';
 import { registerAudit } from '../../src/cli/audit.ts';
+import { HistoryFile } from '../../src/log/history/history-file.ts';
 import { bundlesInFolder } from '../../src/log/tree/bundle-store.ts';
 import { Leaves } from '../../src/log/tree/leaves.ts';
 import type { TreeParts } from '../../src/log/tree/parts.ts';
@@ -49,7 +50,7 @@ export async function setUp(t: TestContext, options: NodeOptions = {}) {
         rows,
         treeRows: rows,
         engine: engines.engine,
-        data,
+        historyFile: new HistoryFile(data),
         witnesses,
         report,
       };

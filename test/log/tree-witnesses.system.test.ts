@@ -7,6 +7,7 @@ import { type TestContext, test } from 'node:test';
 import { checkpointLines } from '../../src/cli/audit/checkpoint.ts';
 import { signatureLine, verifierKey } from '../../src/core/tlog/note.ts';
 import { describeLog } from '../../src/custody/report/checkpoint.ts';
+import { HistoryFile } from '../../src/log/history/history-file.ts';
 import { describeCheckpoint } from '../../src/log/operations/tree.ts';
 import type { TreeParts } from '../../src/log/tree/parts.ts';
 import { Leadership } from '../../src/platform/database/leader.ts';
@@ -139,7 +140,7 @@ test('a report names no checkpoint while none can be signed, also on a node that
 
 test('the status doubts cosignatures until a node has asked again, which the leader does at its start', async (t) => {
   const { site, start } = await setUpWitnessed(t);
-  const [follower, leader] = [start({ data: folder.path }), start()];
+  const [follower, leader] = [start({ historyFile: new HistoryFile(folder.path) }), start()];
   assert.match((await follower.status()).doubt ?? '', /not been asked since this start/);
   const { checkpoint = assert.fail(), doubt } = await follower.status();
   assert.match(

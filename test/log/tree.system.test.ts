@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { isStatementSigned, openCheckpoint } from '../../src/core/tlog/checkpoint.ts';
 import { parseVerifierKey, verifierKey } from '../../src/core/tlog/note.ts';
+import { HistoryFile } from '../../src/log/history/history-file.ts';
 import { beginNewLog } from '../../src/log/identity.ts';
 import { BUNDLE_LEAVES } from '../../src/log/tree/bundle.ts';
 import { digestHash, isDigest, isDigested, parseDigest } from '../../src/platform/audit/account-digest.ts';
@@ -14,7 +15,7 @@ import { chainsTable, TREE_ROW, tileId, tileTable, treeTable } from '../../src/p
 import { StoreError } from '../../src/platform/database/contract.ts';
 import { Leadership } from '../../src/platform/database/leader.ts';
 import { settingTable } from '../../src/platform/database/table.ts';
-import { TILES_FOLDER, treeHeadsPath } from '../../src/platform/files/data-files.ts';
+import { historyPath, TILES_FOLDER } from '../../src/platform/files/data-files.ts';
 import { ACCOUNT, eventually, journalled, startNode } from '../operator/node.ts';
 import { testRules } from '../support/custodians.ts';
 import { engines, folder, setUp } from './tree-site.ts';
@@ -39,7 +40,7 @@ async function checkDigests(entries: AsyncIterable<JournalEntry>, account: strin
 
 test('digests cover each entry once, also if two nodes publish at once, and an idle server writes nothing', async (t) => {
   const site = await setUp(t);
-  const [a, b] = [site.tree(), site.tree({ data: folder.path })];
+  const [a, b] = [site.tree(), site.tree({ historyFile: new HistoryFile(folder.path) })];
   const { journal, store } = site.node;
   await Promise.all([site.write(600), site.write(3, OTHER), site.write(1, ACCOUNT, 'CounterSessionClosed')]);
   await Promise.all([a.publish(0), b.publish(0)]);
@@ -191,8 +192,8 @@ test('a tree that is put back or removed is never signed, also after a restart',
   await site.node.rows.commit(treeTable.delete(head));
   await assert.rejects(site.tree().publish(0), /its row is gone/);
   assert.equal((await site.verify()).code, 3);
-  await writeFile(treeHeadsPath(site.data), '{');
-  await assert.rejects(site.tree().publish(0), /tree-heads.json is damaged/);
+  await writeFile(historyPath(site.data), '{');
+  await assert.rejects(site.tree().publish(0), /history.json is damaged/);
 });
 
 test('an older row of chains cannot cut digests out of a chain', async (t) => {
@@ -294,7 +295,7 @@ test('a new log names the last checkpoint of the one before, which cannot be rev
     { origin: next.origin, previous: old.note, isContinued: true },
   ]);
   await putBack();
-  await rm(treeHeadsPath(site.data));
+  await rm(historyPath(site.data));
   await assert.rejects(site.tree().publish(0), /which has ended/);
 });
 

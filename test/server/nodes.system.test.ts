@@ -5,14 +5,13 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
 import { KMS } from '@aws-sdk/client-kms';
 import { S3 } from '@aws-sdk/client-s3';
 import { AwsClient } from 'aws4fetch';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { lockholm } from '../support/command-line.ts';
 import { startNodes } from '../support/nodes.ts';
-import { POSTGRES_PASSWORD, sql, startPostgres } from '../support/postgres.ts';
+import { POSTGRES_PASSWORD, startPostgres } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
 import type { TestServer } from '../support/server.ts';
 
@@ -136,13 +135,5 @@ test('a node keeps no secret on its disk or in its log', () => {
       [],
     );
     assert(!node.logged().includes(POSTGRES_PASSWORD));
-  }
-});
-
-test('nodes stop when the database has lost commits that they have seen', async () => {
-  await sql(url, 'DELETE FROM lockholm.commit_mark; UPDATE lockholm.head SET mark = gen_random_uuid()');
-  for (const node of [a, b]) {
-    while (!/^lockholm: .*has lost acknowledged commits/m.test(node.logged())) await delay(50);
-    await assert.rejects(fetch(`${node.endpoint}/healthz`));
   }
 });

@@ -1,6 +1,7 @@
 /** The continuous backup of several nodes. The leader writes it, and every node waits for the position that it publishes. */
 
 import { setTimeout as delay } from 'node:timers/promises';
+import { treeTable } from '../../platform/audit/tree-rows.ts';
 import { coalesceRuns } from '../../platform/database/coalesce-runs.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
 import { type ChangeEntry, StoreError } from '../../platform/database/contract.ts';
@@ -121,7 +122,11 @@ export class SharedBackup implements Backup {
   async #start(): Promise<void> {
     const { rows, leader } = this.#parts;
     this.#heard = performance.now();
-    for (const table of this.#parts.source.allTables.filter(({ backup }) => backup === 'sync'))
+    // A checkpoint waits for its tree, or a failover could take back entries that it has signed.
+    for (const table of [
+      ...this.#parts.source.allTables.filter(({ backup }) => backup === 'sync'),
+      treeTable,
+    ])
       rows.watch(table, (changes) => this.#noteSync(changes));
     rows.watch(progressTable, () => this.#load());
     await this.#load();

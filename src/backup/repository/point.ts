@@ -32,6 +32,8 @@ export interface Point {
   readonly repository: string;
   readonly lockholm: string;
   readonly node: string;
+  /** The name of the node whose front wrote it. It is absent before schema 11. */
+  readonly writer?: string;
   /** The id of the server's last restore; empty if there was none. */
   readonly timeline: string;
   readonly schema: number;

@@ -52,6 +52,7 @@ export async function finishRestore(pendingRestore: PendingRestore, parts: Finis
         id,
         time,
         newestPoint,
+        ...(pendingRestore.isRecovery && { isRecovery: true }),
         started,
         postdatedKeys,
         promoted: 'no',
@@ -111,7 +112,7 @@ async function backupRecords(
       .map((row) =>
         backupTable.update(row, withPoint({ ...row.value, status: 'Complete', completed: now }, held)),
       ),
-    known.some(({ id }) => id === pendingRestore.backup)
+    pendingRestore.store === 'in-place' || known.some(({ id }) => id === pendingRestore.backup)
       ? {}
       : backupTable.insert(
           pendingRestore.backup,

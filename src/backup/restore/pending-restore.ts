@@ -18,9 +18,11 @@ export interface PendingRestore {
   readonly time: number;
   /** The hash of the restored point; null after a rollback, when the server may have had later states. */
   readonly newestPoint: string | null;
+  /** Set by `lockholm recover`, which also promotes the server. */
+  readonly isRecovery?: true;
   /** See `Point.seal`. */
   readonly seal?: number;
-  /** Set if the rows are in PostgreSQL. A restore in place has read nothing, so it has no proofs. */
+  /** Set if the rows are in PostgreSQL. `in-place` comes from `lockholm recover`, which has the seal, and so needs no proofs. */
   readonly store?: 'filled' | 'in-place';
   /** Set if the restore has filled the folder of a new volume host: its id, and the ids of its images. */
   readonly volumeHost?: { readonly id: string; readonly images: readonly string[] };

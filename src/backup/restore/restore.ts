@@ -10,7 +10,6 @@ import { encodeRecords } from '../../convert/segments/records.ts';
 import { KINDS, segmentPath } from '../../convert/segments/segment-file.ts';
 import { canonicalJson } from '../../core/canonical-json.ts';
 import { EarlierFormError } from '../../core/earlier-form.ts';
-import { assertDefined } from '../../core/ids.ts';
 import { HSM_BACKUPS_FOLDER } from '../../hsm-host/files.ts';
 import type { EncodedEvent } from '../../platform/audit/contract.ts';
 import type { BucketSettings } from '../../platform/bucket/settings.ts';
@@ -36,6 +35,7 @@ import { ignoreMissing } from '../../platform/files/missing-files.ts';
 import { decodeState, domainRow } from '../../seal/domain-keys/state-row.ts';
 import type { SealedPoint } from '../../seal/state.ts';
 import type { ClusterImage } from '../../services/cloudhsm/index.ts';
+import { generationOf } from '../../services/s3/index.ts';
 import { BackupError, damagedFile } from '../errors.ts';
 import type { Archive } from '../repository/archive.ts';
 import { openArchive, proofRow, readRecords } from '../repository/archive.ts';
@@ -54,9 +54,9 @@ import type { PendingRestore } from './pending-restore.ts';
 import { restoreProof } from './pending-restore.ts';
 import type { RestorePlan } from './plan.ts';
 import { lastCompleteTime, planRestore } from './plan.ts';
-import { TargetBucket } from './target-bucket.ts';
+import { readClaim, TargetBucket } from './target-bucket.ts';
 import { syncTree, TargetFiles } from './target-files.ts';
-import { moveRows, pendingInPlace, requireNoLocalData, restoreInPlace } from './target-store.ts';
+import { moveRows, requireNoLocalData } from './target-store.ts';
 import { TargetVolumes } from './target-volumes.ts';
 
 export interface RestoreOptions {
@@ -74,8 +74,10 @@ export interface RestoreOptions {
   readonly database?: Database | undefined;
   /** With `database`, an empty folder for a new volume host. Otherwise nodes keep the host that they had. */
   readonly volumeData?: string | undefined;
-  /** Only marks the database, which PostgreSQL has put back to the time `at`, as restored. */
-  readonly inPlace?: boolean | undefined;
+  /** The data folder of a single server whose objects stay in their bucket. Its claim on the bucket is carried over. */
+  readonly keepsBucketOf?: string | undefined;
+  /** See `PendingRestore.isRecovery`. */
+  readonly isRecovery?: true;
   /** Called before the long work, with the time that will be restored and the losses known so far. */
   readonly chosen?: (time: number, losses: readonly string[]) => void;
   /** Called before content is copied. It rejects if the server could not start with the operator's seal. */
@@ -100,9 +102,9 @@ const MAX_NAMED = 1000;
 
 /** The folder gets its name only when it is complete, so if this rejects, nothing was changed. */
 export async function restoreBackup(options: RestoreOptions): Promise<Restored> {
-  const { data, backup, database, inPlace } = options;
+  const { data, backup, database } = options;
   refuseEarlierBackup(backup);
-  if (database && !inPlace) await requireEmpty(database, database.name);
+  if (database) await requireEmpty(database, database.name);
   const found = await stat(data).catch(ignoreMissing);
   if (found !== undefined && (!found.isDirectory() || (await readdir(data)).length > 0))
     throw new BackupError(
@@ -122,23 +124,13 @@ export async function restoreBackup(options: RestoreOptions): Promise<Restored> 
   try {
     if (options.volumeData !== undefined) volumes = await TargetVolumes.open(options.volumeData, data);
     await openDataFolder(partial);
-    const restored = inPlace
-      ? {
-          pendingRestore: await pendingInPlace(
-            repositoryOf(options),
-            backup,
-            assertDefined(options.at, 'time'),
-          ),
-          losses: [],
-        }
-      : await fill(options, partial, bucket, volumes);
+    const restored = await fill(options, partial, bucket, volumes);
     await writeFile(pendingRestorePath(partial), `${canonicalJson(restored.pendingRestore)}\n`, {
       mode: 0o600,
     });
     await syncTree(partial);
     await volumes?.finish();
-    if (database && inPlace) await restoreInPlace(database, restored.pendingRestore, options.tables);
-    else if (database) await moveRows(partial, database, restored.pendingRestore);
+    if (database) await moveRows(partial, database, restored.pendingRestore);
     // This replaces an empty folder, but fails for any other (rename(2)).
     await rename(partial, data);
     await syncFolder(dirname(data));
@@ -181,7 +173,7 @@ async function restorePoint(
   bucket?: TargetBucket,
   host?: TargetVolumes,
 ): Promise<Restored> {
-  const { backup: path, at, tables, database } = options;
+  const { backup: path, at, tables, database, keepsBucketOf } = options;
   const repository = withProgress(repositoryOf(options), options.progress);
   const plan = await planRestore(repository, at);
   const point = plan.target.summary;
@@ -195,6 +187,7 @@ async function restorePoint(
       `Lockholm ${point.lockholm} wrote this backup: restore it with that version or a later one`,
     );
   await applyPlan(repository, plan, files, store.put);
+  for (const row of keepsBucketOf === undefined ? [] : readClaim(keepsBucketOf)) store.put(row);
   store.finish(point.position);
   await refuseEarlierFolder(files.folder, `the backup ${path}`);
   await options.checkSeal?.(readSealedPoint(files.folder, point));
@@ -210,6 +203,8 @@ async function restorePoint(
       hasBucket: bucket !== undefined,
       hasVolumeFolder: host !== undefined,
     });
+  if (keepsBucketOf !== undefined)
+    for (const [key, ref] of wanted.entries('')) if (generationOf(ref)) wanted.take(key);
   await bucket?.claim(files);
   await restoreContent(repository, point.number, wanted, files, bucket);
   const isLast = async () => (await repository.size(pointName(point.number + 1))) === undefined;
@@ -239,6 +234,7 @@ async function restorePoint(
       newestPoint: isNewest ? plan.target.hash : null,
       clusters,
       proofs,
+      ...(options.isRecovery && { isRecovery: true }),
       ...(database && { store: 'filled' }),
       ...(host && volumes && { volumeHost: { id: host.id, images: volumes.images } }),
       ...(point.seal !== undefined && { seal: point.seal }),

@@ -14,7 +14,7 @@ import { scanAll } from '../../platform/database/scan-all.ts';
 import { settingTable } from '../../platform/database/table.ts';
 import type { PendingRestore } from './pending-restore.ts';
 
-export interface RestoreRecord extends Pick<PendingRestore, 'id' | 'time' | 'newestPoint'> {
+export interface RestoreRecord extends Pick<PendingRestore, 'id' | 'time' | 'newestPoint' | 'isRecovery'> {
   /** The time of the first start, in milliseconds since the epoch. */
   readonly started: number;
   /** Restored access keys that look newer than `started`, because a clock was wrong. */

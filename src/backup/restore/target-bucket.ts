@@ -1,9 +1,13 @@
 /** Restores the content of objects into an unused prefix of a bucket. */
 
 import type { BucketSettings } from '../../platform/bucket/settings.ts';
+import type { Row } from '../../platform/database/contract.ts';
+import { openReadOnly } from '../../platform/database/sqlite/inspect.ts';
+import { storePath } from '../../platform/files/data-files.ts';
 import {
   ContentBucket,
   checkUnused,
+  claimTable,
   encodeMarker,
   MARKER_KEY,
   newMarker,
@@ -87,4 +91,11 @@ export class TargetBucket implements Disposable {
     if (this.#uploads.size >= UPLOADS_AT_ONCE) await Promise.race(this.#uploads);
     if (this.#failure !== undefined) await this.flush();
   }
+}
+
+/** Returns the rows by which a single server owns its prefix. No backup has them. The server verifies their MACs. */
+export function readClaim(data: string): readonly Row[] {
+  using database = openReadOnly(storePath(data), true);
+  const select = database.prepare('SELECT tbl AS "table", id, version, content, mac FROM row WHERE tbl = ?');
+  return select.all(claimTable.name) as unknown as readonly Row[];
 }

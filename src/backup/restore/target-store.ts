@@ -3,22 +3,17 @@
  * the database, so it waits in a folder with the pending restore until the first node starts there.
  */
 
-import { randomUUID } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import { moveBundles } from '../../log/tree/bundle-store.ts';
-import { endedSealTable, leaderTable } from '../../platform/database/nodes.ts';
 import type { Database } from '../../platform/database/postgres/database.ts';
-import { lastRestore, loadRows, markRestored } from '../../platform/database/postgres/loader.ts';
+import { lastRestore, loadRows } from '../../platform/database/postgres/loader.ts';
 import { openUnverifiedRows } from '../../platform/database/sqlite/inspect.ts';
 import { openSqliteStore } from '../../platform/database/sqlite/store.ts';
-import type { Table } from '../../platform/database/table.ts';
 import { storePath, TILES_FOLDER } from '../../platform/files/data-files.ts';
 import { hasVolumeHost, listDisks } from '../../services/ec2/index.ts';
-import { claimTable, generationOf, unusedContentTable } from '../../services/s3/index.ts';
+import { generationOf } from '../../services/s3/index.ts';
 import { BackupError } from '../errors.ts';
-import { segmentTable } from '../nodes/records.ts';
 import type { Point } from '../repository/point.ts';
-import { type Repository, readIdentity } from '../repository/repository.ts';
 import type { WantedContent } from './content.ts';
 import { type PendingRestore, readPendingRestore } from './pending-restore.ts';
 
@@ -65,40 +60,6 @@ export async function moveRows(folder: string, database: Database, { id }: Pendi
     id,
   );
 }
-
-/** These describe the database and its bucket, which a restore in place does not replace. */
-const KEPT_IN_PLACE: readonly Table<object>[] = [
-  claimTable,
-  unusedContentTable,
-  leaderTable,
-  endedSealTable,
-  segmentTable,
-];
-
-/** Returns the pending restore for a database that PostgreSQL has put back to `time`. */
-export async function pendingInPlace(
-  repository: Repository,
-  path: string,
-  time: number,
-): Promise<PendingRestore> {
-  const { id: backup } = await readIdentity(repository);
-  const nothing = { newestPoint: null, clusters: [], proofs: [] };
-  return { format: 2, id: randomUUID(), backup, path, time, store: 'in-place', ...nothing };
-}
-
-/** Removes what no backup would have had, such as console sessions, and makes nodes wait for the restore. */
-export const restoreInPlace = (
-  database: Database,
-  { id }: PendingRestore,
-  tables: readonly Table<object>[],
-) =>
-  markRestored(
-    database,
-    id,
-    tables
-      .filter((table) => table.backup === 'never' && !KEPT_IN_PLACE.includes(table))
-      .map(({ name }) => name),
-  );
 
 /**
  * Returns whether another node has yet to complete a restore of the database. Rejects with BackupError if the data folder

@@ -75,7 +75,7 @@ export class JournalSegments {
       const { rows: cut, journal: instant } = await store.cut();
       try {
         const log = await snapshotLog({ store: instant, authenticator });
-        const unnumbered = await Array.fromAsync(log.unnumbered());
+        const { unnumbered } = log;
         const { tail, isRepaired } = await this.#advance(log);
         return { cut, unnumbered, isRepaired, ...this.#filesUpTo(tail) };
       } catch (error) {

@@ -24,7 +24,7 @@ import type { RepositoryAccess } from '../repository/removals.ts';
 import type { Repository } from '../repository/repository.ts';
 import { endName, numberedName, pointName, putFile, snapshotName } from '../repository/repository.ts';
 import { ContentWriter } from './content.ts';
-import type { BackupSource, Instant } from './source.ts';
+import type { BackupSource, Instant, SealedSource } from './source.ts';
 import { closedSegments, writeJournal, writeRows } from './source.ts';
 import { recopySegments, removeStaleSegments } from './stale-segments.ts';
 
@@ -54,7 +54,7 @@ export interface PointWriterParts {
 export async function openAuthentic<Summary>(
   repository: Repository,
   name: string,
-  { authenticator, domain }: BackupSource,
+  { authenticator, domain }: SealedSource,
 ): Promise<Archive<Summary>> {
   const open: (repository: Repository, name: string) => Promise<Archive> = name.startsWith('points/')
     ? openPoint
@@ -71,7 +71,7 @@ export async function openAuthentic<Summary>(
   throw new BackupError('damaged', `${name} was forged, or written by another server: use a new repository`);
 }
 
-export const isOfEarlierSeal = ({ seal = 1 }: Point, { domain }: BackupSource): boolean =>
+export const isOfEarlierSeal = ({ seal = 1 }: Point, { domain }: SealedSource): boolean =>
   seal < domain.inForce.sealGeneration;
 
 export class PointWriter {
@@ -249,7 +249,7 @@ export class PointWriter {
 
   #describe({ cut, isRepaired, extent: { closed: _, ...journal } }: Instant) {
     const {
-      source: { node, lockholm, timeline, domain },
+      source: { node, writer, lockholm, timeline, domain },
       id: repository,
       isLone,
     } = this.#parts;
@@ -271,6 +271,7 @@ export class PointWriter {
       repository,
       lockholm,
       node,
+      writer,
       schema,
       position,
       journal,

@@ -3,9 +3,10 @@
 import { DAY_MS } from '../../core/clock.ts';
 import { assertDefined } from '../../core/ids.ts';
 import { printable } from '../../core/printable.ts';
+import type { LogSnapshot } from '../../platform/audit/journal/transfer.ts';
 import type { ClockGuard } from '../../platform/jobs/clock-guard.ts';
 import { isoTime } from '../../platform/service/operator/shapes.ts';
-import { BackupError } from '../errors.ts';
+import { BackupError, RolledBackError } from '../errors.ts';
 import { getBackup, updateBackup, withoutPointsBefore, withPoint } from '../record.ts';
 import type { RepositoryPlace } from '../repository/access.ts';
 import { type Archive, isOutline, openPoint, readRecords } from '../repository/archive.ts';
@@ -74,15 +75,27 @@ async function isOwnPast(
   head: Archive<Point>,
   { source, continues }: SessionParts,
 ): Promise<boolean> {
-  const { timeline, position, journal } = head.summary;
-  if (timeline !== source.timeline()) return head.hash === continues();
-  if (BigInt(position) > BigInt(await source.store.position())) return false;
+  if (head.summary.timeline !== source.timeline()) return head.hash === continues();
+  const position = await source.store.position();
   await source.journal.catchUp();
-  if (journal.size <= source.journal.first) return true;
+  return hasPoint(repository, head, position, source.journal);
+}
+
+/** Whether a store at this position, with this journal, has everything that a point of its timeline has. */
+export async function hasPoint(
+  repository: Repository,
+  point: Archive<Point>,
+  position: string,
+  log: Pick<LogSnapshot, 'first' | 'read'> & Partial<Pick<LogSnapshot, 'unnumbered'>>,
+): Promise<boolean> {
+  const { size, lastEvent } = point.summary.journal;
+  if (BigInt(point.summary.position) > BigInt(position)) return false;
+  if (size <= log.first) return true;
   // An old copy of the store may have grown to the same size with other events.
-  const missing = new Set(await unnumberedOf(repository, head));
-  for await (const { id, index } of source.journal.read(journal.size - 1)) {
-    if (index === journal.size - 1 && journal.lastEvent !== '' && id !== journal.lastEvent) return false;
+  const missing = new Set(await unnumberedOf(repository, point));
+  for (const { id } of log.unnumbered ?? []) missing.delete(id);
+  for await (const { id, index } of log.read(size - 1)) {
+    if (index === size - 1 && lastEvent !== '' && id !== lastEvent) return false;
     missing.delete(id);
     if (missing.size === 0) return true;
   }
@@ -96,10 +109,9 @@ async function unnumberedOf(repository: Repository, point: Archive<Point>): Prom
   return ids;
 }
 
-const ADVICE_FOR_FOLDER =
-  'or its data folder is an old copy. Restore the repository into a new folder; to keep this state instead, give it a new repository';
-const ADVICE_FOR_DATABASE =
-  'or its database was put back. Restore the repository into a new database; to keep this state instead, run lockholm backup restore --in-place';
+/** Returns the first sentence of every message about a point that the server lacks. */
+export const behindText = (path: string, { time }: Point): string =>
+  `This server is behind its backup repository ${path}, whose point of ${isoTime(time)} it does not have.`;
 
 /** Reads the newest point. Rejects with BackupError `behind` if it is ahead of this server's data. */
 export async function readOwnHead(repository: Repository, parts: SessionParts) {
@@ -113,10 +125,13 @@ export async function readOwnHead(repository: Repository, parts: SessionParts) {
   if (head === undefined || (await isOwnPast(repository, head, parts))) return { id, head };
   if (isOfEarlierSeal(head.summary, source) && !(await awaitsNewSeal(id, source)))
     throw new BackupError('damaged', `${head.name} was written by another server: use a new repository`);
+  const behind = behindText(path, head.summary);
+  if (head.summary.timeline === source.timeline() && !isOfEarlierSeal(head.summary, source))
+    throw new RolledBackError(`${behind} Its data was put back, or it is a copy.`, head.hash);
+  const keep = source.isNode ? 'run lockholm recover --keep, and ' : '';
   throw new BackupError(
     'behind',
-    `This server is behind its backup repository ${path}, whose point of ${isoTime(head.summary.time)} it never had. ` +
-      `Another server has replaced it, ${source.isNode ? ADVICE_FOR_DATABASE : ADVICE_FOR_FOLDER}`,
+    `${behind} Another server has replaced it. Restore the repository; to keep this state instead, ${keep}give it a new repository`,
   );
 }
 

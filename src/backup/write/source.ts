@@ -20,6 +20,8 @@ import type { Captures } from '../volumes/captures.ts';
 export interface BackupSource extends Tables {
   readonly data: string;
   readonly node: string;
+  /** See `Point.writer`. */
+  readonly writer: string;
   readonly lockholm: string;
   readonly clock: Clock;
   readonly store: Store;
@@ -43,6 +45,12 @@ export interface BackupSource extends Tables {
   readonly passwordChanges: () => number;
   /** See `Point.timeline`. */
   readonly timeline: () => string;
+}
+
+/** The parts that authenticate a point. */
+export interface SealedSource {
+  readonly authenticator: RowAuthenticator;
+  readonly domain: { readonly inForce: { readonly sealGeneration: number } };
 }
 
 /** Bytes of a segment file. The path is relative to a data folder. */

@@ -64,7 +64,7 @@ export function registerRepair(audit: Command): void {
       print(`Segment ${First} is repaired. Lost entries: ${LostEntries}.`);
     print(`The damaged files are in ${Originals}. Start the server, and run: lockholm audit verify`);
     if (Segments.some(({ LostEntries }) => LostEntries > 0))
-      print('It fails until the loss is accepted with: lockholm audit new-log');
+      print('It fails until the loss is accepted with: lockholm recover --new-log');
   });
 }
 

@@ -1,14 +1,17 @@
 import { hash } from 'node:crypto';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
+import { printable } from '../../core/printable.ts';
 import { openCheckpoint } from '../../core/tlog/checkpoint.ts';
 import { TlogError } from '../../core/tlog/merkle.ts';
 import { parseVerifierKey, type VerifierKey, verifierKey } from '../../core/tlog/note.ts';
 import { TileTree } from '../../core/tlog/tiles.ts';
-import { readSeenHeads, requireExtendsSeen } from '../../log/tree/stored-tree.ts';
+import { HistoryFile } from '../../log/history/history-file.ts';
+import { requireExtendsSeen } from '../../log/tree/stored-tree.ts';
 import { parseEntry, verifyEntries } from '../../log/tree/verify.ts';
 import { JournalError } from '../../platform/audit/contract.ts';
-import { isOwnEvent } from '../../platform/audit/entry.ts';
+import { isOwnEvent, parseBody } from '../../platform/audit/entry.ts';
+import { JOURNAL_GAP } from '../../platform/audit/lockholm-event.ts';
 import { headOf } from '../../platform/audit/tree-rows.ts';
 import { RowError } from '../../platform/database/rows-contract.ts';
 import { addProfileOptions } from '../api-profile.ts';
@@ -109,7 +112,7 @@ async function verifyLog(
   witnesses: readonly VerifierKey[],
 ) {
   // The database is read after these, so a concurrent extension cannot make it look older.
-  const heads = await readSeenHeads(data);
+  const heads = new HistoryFile(data).content.signed;
   using log = await openStoredLog(data);
   const { first = 0, checkpoint: signed } = log.record ?? {};
   if (signed === undefined) {
@@ -126,6 +129,7 @@ async function verifyLog(
   );
   const progress = progressLine();
   const accepted: string[] = [];
+  const gaps = new Set<string>();
   let isNewlyAccepted = false;
   const entries = await verifyEntries(
     tree,
@@ -136,6 +140,7 @@ async function verifyLog(
       if (!isOwnEvent(entry)) return;
       const { event, name } = parseEntry(entry.index, entry);
       approvals.add(event, name);
+      if (event.envelope.name === JOURNAL_GAP) gaps.add(describeGap(parseBody(entry)?.additionalEventData));
       if (event.envelope.name !== 'AcceptRows' || event.envelope.errorCode !== undefined) return;
       // Every account has a copy of the event.
       if (accepted.at(-1) !== event.envelope.time) accepted.push(event.envelope.time);
@@ -146,10 +151,12 @@ async function verifyLog(
     await tree.requireExtends(saved).catch((error: unknown) => {
       if (!(error instanceof TlogError)) throw error;
       const cause =
-        saved.origin === checkpoint.origin ? '' : '. A restore or `audit new-log` has begun a new log since';
+        saved.origin === checkpoint.origin
+          ? ''
+          : '. A restore or `lockholm recover` has begun a new log since';
       throw new TlogError('mismatch', `it does not extend the saved checkpoint: ${error.message}${cause}`);
     });
-  const seen = heads?.get(checkpoint.origin);
+  const seen = heads?.[checkpoint.origin];
   if (seen !== undefined && log.record !== undefined)
     await requireExtendsSeen(await TileTree.open(headOf(log.record), first, log.readTile), seen);
   const Witnesses = checkWitnesses(checkpoint.note, witnesses);
@@ -174,7 +181,13 @@ async function verifyLog(
     Later: entries.later,
     Approvals: { ...approvals.counts, unchecked: approvals.end() },
     RowsAccepted: accepted,
+    Gaps: [...gaps],
   };
+}
+
+function describeGap(facts: unknown): string {
+  const { from = 'an unknown time', to = 'an unknown time' } = Object(facts);
+  return printable(`calls from ${from} to ${to} may be missing`);
 }
 
 async function printResult(result: Awaited<ReturnType<typeof verifyAsOperator>>): Promise<void> {
@@ -188,6 +201,7 @@ async function printResult(result: Awaited<ReturnType<typeof verifyAsOperator>>)
     ['verified', `${result.Checked} entries${Times ? `, from ${Times.join(' to ')}` : ''}`],
     ['approvals', approvalLine(result.Approvals), ...result.Approvals.unchecked],
     ['rows accepted', ...result.RowsAccepted.map((time) => `at ${time}`)],
+    ['gaps', ...result.Gaps],
     [
       'not checked',
       ...counted(result.GoneBeforeTree, 'entries that were gone before the tree was built'),

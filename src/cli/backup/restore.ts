@@ -28,7 +28,6 @@ interface Options extends ObjectOptions {
   readonly config?: string;
   readonly at?: number;
   readonly volumeData?: string;
-  readonly inPlace?: boolean;
   readonly store?: string;
   readonly json?: boolean;
 }
@@ -55,29 +54,20 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
       'with --store, a new or empty folder that takes the volumes, for a new volume host',
       parsePath,
     )
-    .option(
-      '--in-place',
-      'PostgreSQL has put the database back to the time of --at: only mark it as restored',
-    )
     .option('--json', 'print JSON')
     .description('restore a backup into a new data folder or an empty database, with all accounts suspended')
     .addHelpText('after', '\nExit code 3: restored, but something is missing: standard error names it.')
     .action(async (folder: string, options: Options, self: Command) => {
-      const { data, at, objects, inPlace, volumeData, json } = options;
+      const { data, at, volumeData, json } = options;
       const objectBucket = objectBucketOf(options);
       const { store, storePasswordFile } = settings.store(settingFlags(self));
-      if (inPlace && (store === null || at === undefined || objects !== undefined))
-        throw new Failure(
-          'Give --in-place with --store, with --at set to the time that the database is of, and without --objects.',
-          EXIT_USAGE,
-        );
-      if (volumeData !== undefined && (store === null || inPlace))
-        throw new Failure('Give --volume-data only with --store, and without --in-place.', EXIT_USAGE);
+      if (volumeData !== undefined && store === null)
+        throw new Failure('Give --volume-data only with --store.', EXIT_USAGE);
       await using closing = new AsyncDisposableStack();
       const postgres =
         store === null
           ? undefined
-          : closing.adopt(await connect(store, storePasswordFile, inPlace), (open) => open.close());
+          : closing.adopt(await connect(store, storePasswordFile), (open) => open.close());
       const seal = settings.seal(settingFlags(self));
       const client = isBucketUrl(folder) ? openClient(folder, self, settings) : undefined;
       const repository = client && bucketRepository(client, await openCipher(self, settings));
@@ -105,7 +95,6 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
         at,
         objectBucket,
         database: postgres?.database,
-        inPlace,
         volumeData,
         checkSeal: (point) => settings.requireSealOpens(settingFlags(self), point),
         progress: (bytes) => line.show(`${readableSize(bytes)} read`),
@@ -144,12 +133,9 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
     });
 }
 
-/** A restore in place is the operator's answer to lost commits. Until it has succeeded, nodes refuse the database. */
-const connect = (url: string, passwordFile: string | null, inPlace = false) =>
+const connect = (url: string, passwordFile: string | null) =>
   connectToStore(url, passwordFile, async (address) =>
-    (await import('../../platform/database/postgres/store.ts')).openPostgresStore(address, {
-      isForRestore: inPlace,
-    }),
+    (await import('../../platform/database/postgres/store.ts')).openPostgresStore(address),
   );
 
 function parseInstant(given: string): number {

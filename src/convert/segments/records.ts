@@ -1,8 +1,8 @@
 /** Encodes entries as the records of a segment's two files: docs/formats/journal-segments.md, "Records". */
 import type { EncodedEvent } from '../../platform/audit/contract.ts';
-import { leafHash } from '../../platform/audit/entry.ts';
+import { eventId, leafHash } from '../../platform/audit/entry.ts';
 import { SALT_SIZE } from '../../platform/audit/event-buffers.ts';
-import { ERASED, FRAME_HEAD } from './frames.ts';
+import { ERASED, FRAME_HEAD, type Frame, parseFrame } from './frames.ts';
 import type { FileKind } from './segment-file.ts';
 import { ENVELOPE_AT } from './segment-reader.ts';
 
@@ -35,4 +35,27 @@ export function encodeRecords(events: readonly Event[], write: number): Readonly
     inBodies += sizes.bodies;
   }
   return { log, bodies };
+}
+
+/** Returns the events of one write, from its bytes in both files. The caller MUST authenticate those. */
+export function decodeRecords(log: Buffer | undefined, bodies: Buffer): readonly EncodedEvent[] {
+  const [envelopes, rest] = [framesOf(log ?? Buffer.alloc(0)), framesOf(bodies)];
+  return envelopes.slice(0, rest.length).map(({ payload }, i) => {
+    const [envelope, frame] = [payload.subarray(ENVELOPE_AT), rest[i]];
+    return {
+      id: eventId(envelope),
+      envelope,
+      body: frame?.erased === false ? frame.payload : Buffer.alloc(0),
+    };
+  });
+}
+
+function framesOf(bytes: Buffer): readonly Frame[] {
+  const frames: Frame[] = [];
+  for (let at = 0; ; ) {
+    const frame = parseFrame(bytes, at, bytes.length);
+    if (typeof frame === 'string') return frames;
+    frames.push(frame);
+    at += FRAME_HEAD + frame.payload.length;
+  }
 }

@@ -16,10 +16,11 @@ import { StoreError } from '../../platform/database/contract.ts';
 import type { RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../platform/database/table.ts';
 import { commitWithEvent, encodeServerEvent } from '../../platform/service/server-event.ts';
+import { KEPT_LOGS } from '../identity.ts';
 import { type AccountLeaves, buildDigests, collectLeaves } from './digests.ts';
 import type { LeafRun } from './leaves.ts';
 import type { TreeParts } from './parts.ts';
-import { type CurrentTree, currentOrigin, KEPT_LOGS, readRecord } from './stored-tree.ts';
+import { type CurrentTree, currentOrigin, readRecord } from './stored-tree.ts';
 
 /** One commit covers at most so many entries, and about so many accounts. */
 export const STEP_ENTRIES = 16_384;

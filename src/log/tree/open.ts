@@ -15,7 +15,8 @@ import type { TreeParts } from './parts.ts';
 import { Tiles } from './tiles.ts';
 import { ServerTree } from './tree.ts';
 
-interface TreeStart extends StartContext, Pick<TreeParts, 'engine'> {
+interface TreeStart extends StartContext, Pick<TreeParts, 'engine' | 'historyFile'> {
+  readonly backedUp: () => Promise<unknown>;
   readonly rows: FrontRows;
   readonly store: Store;
   readonly postgres: PostgresStore | undefined;
@@ -40,7 +41,8 @@ export async function openServerTree(front: TreeStart): Promise<ServerTree> {
     treeRows,
     tiles: new Tiles({ rows: treeRows, store: bundles, leaves, log }),
     engine,
-    data: settings.data,
+    historyFile: front.historyFile,
+    backedUp: front.backedUp,
     witnesses: () => live.current.witnesses,
     report: (error) => log.warn('the tree of the log needs attention', { error }),
   });

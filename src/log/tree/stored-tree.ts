@@ -1,27 +1,22 @@
 /**
  * Loads the tree from its rows. A MAC does not show that a row is the newest, so each node also keeps the last head that
- * it saw, in memory and in its data folder. A tree that does not extend that head is refused, and so is never signed.
+ * it saw in memory, and that of the last checkpoint in its data folder. A tree that does not extend them is refused, and
+ * so is never signed. A failover may take back a head that was not signed, and then the front restarts.
  */
-import { TlogError } from '../../core/tlog/merkle.ts';
+import { parseCheckpoint } from '../../core/tlog/checkpoint.ts';
+import { TlogError, type TreeHead } from '../../core/tlog/merkle.ts';
+import { parseNote } from '../../core/tlog/note.ts';
 import type { TileTree } from '../../core/tlog/tiles.ts';
 import { firstNeeded, headOf, TREE_ROW, type TreeRecord, treeTable } from '../../platform/audit/tree-rows.ts';
-import { coalesceRuns } from '../../platform/database/coalesce-runs.ts';
 import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
-import { treeHeadsPath } from '../../platform/files/data-files.ts';
-import { readFileIfExists, replaceFileDurably } from '../../platform/files/durable-file.ts';
-import { ensureIdentity } from '../identity.ts';
+import type { SignedHead } from '../history/history-file.ts';
+import { ensureIdentity, KEPT_LOGS } from '../identity.ts';
 import type { TreeParts } from './parts.ts';
 
 export interface CurrentTree {
   readonly stored: Stored<TreeRecord>;
   readonly tree: TileTree;
 }
-
-type SeenHead = Pick<TreeRecord, 'size' | 'root'>;
-type SeenHeads = Map<string, SeenHead>;
-
-/** How many earlier logs are remembered. */
-export const KEPT_LOGS = 16;
 
 export const readRecord = async (rows: Rows): Promise<Stored<TreeRecord> | undefined> =>
   (await rows.getTogether([[treeTable, TREE_ROW]]))[0];
@@ -37,17 +32,23 @@ export class StoredTree {
   /** The head that this start found, or null if there was none. */
   atStart: TreeRecord | null | undefined;
   readonly #parts: TreeParts;
-  #seen: SeenHeads | undefined;
+  readonly #seen: Map<string, SignedHead>;
   #last: TileTree | undefined;
 
   constructor(parts: TreeParts) {
     this.#parts = parts;
+    this.#seen = new Map(Object.entries(parts.historyFile.content.signed ?? {}));
   }
 
   /** Returns undefined if the current log has no tree yet. Rejects with TlogError. */
   async load(): Promise<CurrentTree | undefined> {
-    const { rows, treeRows, tiles } = this.#parts;
-    const heads = this.#seen ?? (await this.#readSeen());
+    const { rows, treeRows, tiles, historyFile } = this.#parts;
+    if (historyFile.isDamaged)
+      throw new TlogError(
+        'malformed',
+        `${historyFile.path} is damaged: run lockholm audit verify, then remove that file and restart`,
+      );
+    const heads = this.#seen;
     // The row is read after these, so a concurrent extension cannot make it look older.
     const before = new Map(heads);
     const stored = await readRecord(treeRows);
@@ -66,43 +67,25 @@ export class StoredTree {
     if (seen !== undefined) await requireExtendsSeen(tree, seen);
     const latest = heads.get(origin)?.size ?? -1;
     if (size >= latest) [this.#last, this.needed] = [tree, firstNeeded(stored.value)];
-    if (size > latest) {
-      heads.set(origin, { size, root });
-      await this.#save();
-    }
+    if (size > latest) heads.set(origin, { size, root });
+    const { checkpoint } = stored.value;
+    if (checkpoint) await this.rememberSigned(origin, parseCheckpoint(parseNote(checkpoint.note).text));
     return { stored, tree };
   }
 
-  readonly #save = coalesceRuns(() => {
-    const heads = Object.fromEntries([...(this.#seen ?? [])].slice(-KEPT_LOGS));
-    return replaceFileDurably(treeHeadsPath(this.#parts.data), `${JSON.stringify(heads)}\n`, 0o600);
-  });
-
-  async #readSeen(): Promise<SeenHeads> {
-    const { data } = this.#parts;
-    const heads = await readSeenHeads(data);
-    if (heads === undefined)
-      throw new TlogError(
-        'malformed',
-        `${treeHeadsPath(data)} is damaged: run lockholm audit verify, then remove that file`,
-      );
-    this.#seen ??= heads;
-    return this.#seen;
-  }
-}
-
-/** The last head of each log that the node of this data folder saw, or undefined if the file is damaged. */
-export async function readSeenHeads(data: string): Promise<SeenHeads | undefined> {
-  const text = (await readFileIfExists(treeHeadsPath(data))) ?? '{}';
-  try {
-    return new Map(Object.entries(JSON.parse(text)));
-  } catch {
-    return undefined;
+  /** MUST resolve before a checkpoint of this tree leaves the server. */
+  async rememberSigned(origin: string, { size, root }: TreeHead): Promise<void> {
+    const { historyFile } = this.#parts;
+    const { [origin]: known, ...others } = historyFile.content.signed ?? {};
+    if (size <= (known?.size ?? -1)) return;
+    const head = { size, root: root.toString('base64') };
+    const signed = Object.fromEntries([...Object.entries(others), [origin, head] as const].slice(-KEPT_LOGS));
+    await historyFile.update({ signed });
   }
 }
 
 /** Rejects with TlogError unless the tree extends the head that the node saw. */
-export const requireExtendsSeen = (tree: TileTree, seen: SeenHead): Promise<void> =>
+export const requireExtendsSeen = (tree: TileTree, seen: SignedHead): Promise<void> =>
   tree.requireExtends(headOf(seen)).catch((error: unknown) => {
     throw error instanceof TlogError ? replaced(seen.size, error.message) : error;
   });

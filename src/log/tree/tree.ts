@@ -220,6 +220,8 @@ export class ServerTree implements LogTree {
       const distinct = all.filter(({ key }, i) => all.findIndex((other) => other.key === key) === i);
       const isFirst = this.#signedAt === undefined;
       const current = await this.#current();
+      await this.#parts.backedUp?.();
+      await this.#stored.rememberSigned(current.stored.value.origin, current.tree);
       const signed = await signCheckpoint(this.#parts, current, distinct, signal, isFirst);
       this.#signedAt = performance.now();
       return signed;

@@ -54,7 +54,6 @@ const settingFiles = {
   tlsCert: 'public',
   xksClientCa: 'public',
   xksTlsCert: 'public',
-  acceptLostCommit: 'no file',
   backupEndpoint: 'no file',
   backupRegion: 'no file',
   consoleOidcClient: 'no file',

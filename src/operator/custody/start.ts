@@ -1,5 +1,6 @@
 /** Connects the custody report with the services of this front. */
 
+import { replacedWarnings } from '../../backup/recover/replace-data.ts';
 import type { SharedApi } from '../../custody/api.ts';
 import { declarationsIn } from '../../custody/declarations.ts';
 import { withNodes } from '../../custody/node-hosts.ts';
@@ -7,6 +8,7 @@ import { CustodyThread } from '../../custody/thread/client.ts';
 import type { FrontSources } from '../../custody/thread/messages.ts';
 import { HsmError } from '../../hsm/protocol/errors.ts';
 import { modes } from '../../hsm/protocol/values.ts';
+import { gapWarnings } from '../../log/history/gaps.ts';
 import { newLogWarnings } from '../../log/identity.ts';
 import { rowWarnings } from '../../log/operations/refused-rows.ts';
 import type { ServerTree } from '../../log/tree/tree.ts';
@@ -96,7 +98,12 @@ async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<Fron
     domainKeys: async () => (await domain.settled()).keys.map(({ id }) => id),
     sessionKeysSince: () => domain.inForce.sessionKeys.at(-1)?.created ?? 0,
     isDevFolder: () => domain.inForce.isDev,
-    warnings: async () => [...(await rowWarnings(front.freshRows, rows)), ...(await newLogWarnings(rows))],
+    warnings: async () => [
+      ...(await rowWarnings(front.freshRows, rows)),
+      ...(await newLogWarnings(rows)),
+      ...(await gapWarnings(rows)),
+      ...replacedWarnings(data),
+    ],
     erasurePending: () => erasurePending(rows, clock.now()),
     // The caches of other nodes are not known.
     isBucketKeyOpen: isNode ? () => true : s3.keys.isOpen,

@@ -8,7 +8,7 @@ export const TILES_FOLDER = 'tiles';
 export const storePath = (data: string): string => join(data, 'lockholm.db');
 /** It exists while a node on PostgreSQL runs. Commands present its content to read the journal. */
 export const journalTokenPath = (data: string): string => join(data, 'journal-token');
-/** The last commit that a node on PostgreSQL has seen (docs/formats/store-postgres.md). */
+/** On a host of HSMs or volumes, the last commit that its nodes have seen (docs/formats/hsm-host.md). */
 export const lastCommitPath = (data: string): string => join(data, 'last-commit');
 export const journalPath = (data: string): string => join(data, JOURNAL_FOLDER);
 /** The files of stored objects (docs/formats/stored-object.md). */
@@ -23,8 +23,12 @@ export const erasureFailedPath = (data: string): string => join(data, 'erasure-f
 export const laterCallsPath = (data: string): string => join(data, 'later-calls.jsonl');
 /** The new keys and key material that are not in the backup repository yet. */
 export const unsavedKeysPath = (data: string): string => join(data, 'unsaved-keys.json');
-/** The last head of the journal's tree that this node saw (docs/formats/log-tree.md). */
-export const treeHeadsPath = (data: string): string => join(data, 'tree-heads.json');
+/** How far the server had come when this node last saw it (docs/formats/history.md). */
+export const historyPath = (data: string): string => join(data, 'history.json');
+/** Exists from `lockholm recover` until the front has acted on the operator's choice. */
+export const choicePath = (data: string): string => join(data, 'recover.json');
+/** The data that `lockholm recover` has replaced on a single server. */
+export const replacedPath = (data: string): string => join(data, 'replaced');
 /** The archive of a legal order (docs/formats/order-archive.md). */
 export const orderArchivePath = (data: string, order: string): string =>
   join(data, 'orders', `${order}.tar.age`);

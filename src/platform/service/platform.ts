@@ -11,7 +11,6 @@ import type { HsmHosts } from '../../hsm-host/hosts.ts';
 import type { VolumeClient } from '../../volume-host/client.ts';
 import type { Ledger } from '../api/ledger.ts';
 import type { AccountLog, ServerJournal } from '../audit/contract.ts';
-import type { ServerHistory } from '../audit/history.ts';
 import type { LogTree } from '../audit/log-tree.ts';
 import type { Audit } from '../audit/open-audit.ts';
 import type { Authorizer } from '../auth/authorizer.ts';
@@ -47,7 +46,6 @@ export interface SharedPlatform {
     readonly journal: Pick<ServerJournal, 'read' | 'first'> & AccountLog;
   };
   readonly tree: LogTree;
-  readonly history: ServerHistory;
   /** Whether this node refuses rows of an account, because they contradict the journal. */
   readonly hasRefusedRows: (account: string) => Promise<boolean>;
   /** A reload of the settings replaces `current`. */

@@ -1,11 +1,13 @@
 /** Starts the parts of the front in the order of their dependencies, and closes them in reverse. */
 
+import { RolledBackError } from '../../backup/errors.ts';
+import { holdForRepository } from '../../backup/recover/reconciler.ts';
 import type { CleanStop } from '../../backup/stop/clean-stop.ts';
+import type { Backup } from '../../backup/write/backup.ts';
 import { systemClock } from '../../core/clock.ts';
 import type { Log } from '../../core/log.ts';
 import type { HsmHosts } from '../../hsm-host/hosts.ts';
 import { saveRowStates, watchRows } from '../../log/check-rows.ts';
-import { recordAcceptedLoss } from '../../log/lost-commits.ts';
 import { ensureFirstAccount } from '../../operator/accounts/first-account.ts';
 import { dropStoredAuthority } from '../../operator/tls/stored-authority.ts';
 import type { HttpListener } from '../../platform/api/http/listener.ts';
@@ -15,12 +17,13 @@ import type { LiveSettings } from '../../settings/live.ts';
 import type { VolumeClient } from '../../volume-host/client.ts';
 import type { Addresses } from '../ipc.ts';
 import type { EnginePairs } from './engines.ts';
+import { passGate, watchGate } from './gate.ts';
 import { startListening } from './listeners.ts';
 import { joinNodes } from './node.ts';
 import { waitingFor } from './postgres.ts';
 import { startServices } from './services.ts';
 import { openStoreAndJournal } from './store-and-journal.ts';
-import { unseal } from './unseal.ts';
+import { openEngines, unseal } from './unseal.ts';
 
 /** The processes that the supervisor connects with the front. */
 export interface Siblings {
@@ -28,6 +31,8 @@ export interface Siblings {
   readonly hsmHost: HsmHosts;
   readonly volumeHost: VolumeClient;
   readonly seal: CallSeal;
+  /** Whether an earlier front of this supervisor has served clients. */
+  readonly wasServing: boolean;
   /** Ends the server, with advice for the operator. */
   readonly halt: (error: Error) => void;
 }
@@ -57,7 +62,7 @@ export class Front {
    */
   static async start(
     live: LiveSettings,
-    { pairs, hsmHost, volumeHost, seal, halt }: Siblings,
+    { pairs, hsmHost, volumeHost, seal, halt, wasServing }: Siblings,
     log: Log,
   ): Promise<Front | undefined> {
     await using closing = new AsyncDisposableStack();
@@ -71,14 +76,18 @@ export class Front {
       started: systemClock.now(),
     };
     const storage = await openStoreAndJournal(opening);
-    void storage.postgres?.failed.then(halt);
+    const { postgres } = storage;
+    void postgres?.failed.then(halt);
     const waiting = {
       ...opening,
       ...storage,
       waitingFor: (reason: string) => waitingFor(reason, opening.settings, log),
     };
     await lockRotation(waiting);
-    const unsealed = await unseal(opening, pairs, storage);
+    const engines = openEngines(opening, pairs, storage);
+    const head = postgres && (await passGate({ ...waiting, ...engines }, postgres, wasServing));
+    await storage.checkStore();
+    const unsealed = await unseal(opening, engines, storage);
     const state = await seal({ call: 'describe' });
     if (state.Rotating) {
       const families = await rotateSeal(state, {
@@ -91,15 +100,22 @@ export class Front {
       return undefined;
     }
     await recordOpening(state, storage.events);
-    if (storage.postgres !== undefined) {
-      await ensureFirstAccount(unsealed.rows, storage.events);
-      await recordAcceptedLoss(storage.postgres.database, unsealed.rows, storage.events);
-    }
+    if (postgres !== undefined) await ensureFirstAccount(unsealed.rows, storage.events);
+    const backup = Promise.withResolvers<Backup | undefined>();
+    using _ = { [Symbol.dispose]: () => backup.resolve(undefined) };
+    const backedUp = async () => postgres && (await backup.promise)?.save();
     // The settings that custodians approved are known only now.
-    const open = { ...opening, ...storage, ...unsealed, settings: live.current };
+    const open = { ...opening, ...storage, ...unsealed, backedUp, settings: live.current };
     closing.defer(() => saveRowStates(open));
     const joined = await joinNodes(open);
-    const serving = await startServices({ ...open, joined }, hsmHost, volumeHost);
+    const history = postgres && head && (await watchGate({ ...open, joined }, postgres, head));
+    const serving = await startServices({ ...open, joined, history }, hsmHost, volumeHost).catch(
+      async (error: unknown) => {
+        if (postgres && error instanceof RolledBackError) await holdForRepository(postgres.database);
+        throw error;
+      },
+    );
+    backup.resolve(serving.backups.continuous);
     const { addresses, listeners } = await startListening(serving);
     watchRows(open);
     return new Front(addresses, listeners, serving.backups.cleanStop, closing.move());

@@ -3,6 +3,7 @@
 import { hostname } from 'node:os';
 import { isLoopback } from '../../core/loopback.ts';
 import { recordNodeHost } from '../../custody/node-hosts.ts';
+import type { NodeHistory } from '../../log/history/node-history.ts';
 import { machineOf } from '../../operator/custody/machine.ts';
 import type { NodeFacts } from '../../platform/database/nodes.ts';
 import { lockholmVersion } from '../../platform/files/version.ts';
@@ -45,5 +46,8 @@ export async function joinNodes(front: OpenFront) {
 
 export type JoinedNode = NonNullable<Awaited<ReturnType<typeof joinNodes>>>;
 
-/** `joined` is undefined for a server on SQLite. */
-export type JoinedFront = OpenFront & { readonly joined: JoinedNode | undefined };
+/** `joined` and `history` are undefined for a server on SQLite. */
+export type JoinedFront = OpenFront & {
+  readonly joined: JoinedNode | undefined;
+  readonly history: NodeHistory | undefined;
+};

@@ -2,8 +2,10 @@
 
 import type { Suspension } from '../../backup/restore/suspension.ts';
 import type { HandOver } from '../../backup/stop/hand-over.ts';
+import { mayHaveChanged } from '../../backup/write/commit-tracker.ts';
 import type { Call } from '../../core/call.ts';
 import { requireAllowedWhileHeld } from '../../log/operations/refused-rows.ts';
+import type { PipelineCall } from '../../platform/api/call.ts';
 import { addressMatcher, clientOf } from '../../platform/api/http/trusted-proxies.ts';
 import { JournalBudget } from '../../platform/api/journal-budget.ts';
 import { Ledger } from '../../platform/api/ledger.ts';
@@ -21,7 +23,7 @@ import type { JoinedFront, JoinedNode } from './node.ts';
 
 /** `authorizer` and `catchUp` are also needed by services, and `freeSpace` measures what is left for the journal. */
 export async function openPipeline(front: JoinedFront, suspension: Suspension, handOver: HandOver) {
-  const { settings, live, log, clock, closing, postgres, rows, events, commits, freshRows, joined } = front;
+  const { settings, live, log, clock, closing, postgres, rows, events, freshRows, joined } = front;
   const authorizer = suspension.guard(new PolicyAuthorizer(rows));
   const databaseSpace =
     postgres && closing.use(new DatabaseSpace(postgres.database, () => live.current.storeSize));
@@ -63,10 +65,20 @@ export async function openPipeline(front: JoinedFront, suspension: Suspension, h
     },
     // A call that began before a hand-over may have committed after the last point.
     beforeAnswer: (call) =>
-      commits.beforeAnswer(call)?.then(() => handOver.check(call)) ?? handOver.check(call),
+      beforeAnswer(call, front)?.then(() => handOver.check(call)) ?? handOver.check(call),
     clientOf: clientOf(addressMatcher(settings.trustedProxies)),
   });
   return { pipeline, authorizer, budget, ledger, catchUp, databaseSpace, freeSpace: measure };
+}
+
+/** A node remembers each change to a key or a right before it acknowledges one, so that a failover cannot undo it unnoticed. */
+function beforeAnswer(
+  call: PipelineCall,
+  { commits, history, tables }: JoinedFront,
+): Promise<void> | undefined {
+  const saving = commits.beforeAnswer(call);
+  if (!history?.isUndecided || !mayHaveChanged(call, tables)) return saving;
+  return Promise.resolve(saving).then(history.decide);
 }
 
 function countNodes(joined: JoinedNode | undefined): number {

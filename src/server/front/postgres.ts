@@ -6,8 +6,6 @@ import type { Log } from '../../core/log.ts';
 import { isOutage } from '../../core/outage.ts';
 import { isDatabaseDown } from '../../platform/database/contract.ts';
 import type { PostgresStore } from '../../platform/database/postgres/store.ts';
-import { lastCommitPath } from '../../platform/files/data-files.ts';
-import { rulesTable } from '../../platform/service/custodians/rules.ts';
 import type { Settings } from '../../settings/settings.ts';
 import { answerProbes } from '../probes.ts';
 
@@ -36,14 +34,9 @@ export function waitingFor(reason: string, { adminListen }: Settings, log: Log) 
 /** Waits while the database has an older schema. Rejects with StoreError. */
 export async function connectToPostgres(url: string, settings: Settings, log: Log): Promise<PostgresStore> {
   const { openPostgresStore } = await import('../../platform/database/postgres/store.ts');
-  const mark = settings.acceptLostCommit;
   using waiting = waitingFor(AWAITS_UPGRADE, settings, log);
   return await connectToStore(url, settings.storePasswordFile, (address) =>
-    openPostgresStore(address, {
-      whileOlder: waiting.pause,
-      file: lastCommitPath(settings.data),
-      acceptLoss: mark === null ? undefined : { mark, custodians: rulesTable.name },
-    }),
+    openPostgresStore(address, { whileOlder: waiting.pause }),
   );
 }
 
@@ -66,7 +59,9 @@ export async function waitForDatabase(
   const ask = () =>
     connectToStore(url, settings.storePasswordFile, (address) => {
       const database = new Database(address);
-      return database.query('SELECT lockholm.require_primary()', [], POLL_MS).finally(() => database.close());
+      return database
+        .query('SELECT lockholm.require_primary() WHERE pg_is_in_recovery()', [], POLL_MS)
+        .finally(() => database.close());
     });
   for (let logged = ''; ; await waiting.pause()) {
     const error: Error | undefined = await ask().then(

@@ -141,7 +141,6 @@ function platformOf(base: Base, { mayRemove, onReady, whileLeading }: Activation
     ...{ rows, clock, guard, log, engine, hsmHost, volumeHost, authorizer, audit, tree, live, closing },
     feed: rows,
     ledger: base.ledger,
-    history: base.history,
     peers: joined &&
       catchUp && {
         catchUp: catchUp.run,

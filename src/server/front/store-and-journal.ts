@@ -13,9 +13,12 @@
 import { randomUUID } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
 import { NodeCommits } from '../../backup/nodes/node-commits.ts';
+import { replaceData } from '../../backup/recover/replace-data.ts';
 import { CommitTracker } from '../../backup/write/commit-tracker.ts';
 import { refuseEarlierRows } from '../../convert/earlier-rows.ts';
+import { convertTreeHeads } from '../../convert/tree-heads.ts';
 import { assertDefined, HOME_REGION } from '../../core/ids.ts';
+import { HistoryFile } from '../../log/history/history-file.ts';
 import { offerJournal } from '../../log/journal-token.ts';
 import { allTables, tables } from '../../operator/subsystems.ts';
 import { createEncoder } from '../../platform/audit/event.ts';
@@ -47,11 +50,14 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
   closing.defer(await lockDataFolder(data, 'front-lock', LOCK_WAIT_MS));
   const postgres =
     settings.store === null ? undefined : await connectToPostgres(settings.store, settings, log);
-  if (postgres === undefined) await checkBeforeMigration(data, log);
+  if (postgres === undefined) await replaceData(data).then(() => checkBeforeMigration(data, log));
   const sqlite = postgres === undefined ? await openSqliteStore(storePath(data)) : undefined;
   const database = closing.adopt(postgres ?? assertDefined(sqlite, 'store'), (open) => open.close());
-  await refuseEarlierRows(database, 'the database');
-  await waitForRestore(postgres, settings, log);
+  if (sqlite !== undefined) {
+    await refuseEarlierRows(sqlite, 'the database');
+    await waitForRestore(undefined, settings, log);
+  }
+  await convertTreeHeads(data);
   const node = postgres === undefined ? await nodeName(data) : newNodeName();
   const home = { account: OPERATOR_ACCOUNT, region: HOME_REGION };
   const identity = { node, home, clock, encodeEvent: createEncoder(node) };
@@ -64,7 +70,11 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
   const journal = closing.adopt(new BlockJournal({ ...identity, store: journalStore, fence }), (open) =>
     open.close(),
   );
-  await requireStateOfJournal(journalStore, database);
+  /** A node calls this once it has passed the gate. */
+  const checkStore = async (): Promise<void> => {
+    if (postgres !== undefined) await refuseEarlierRows(postgres, 'the database');
+    await requireStateOfJournal(journalStore, database);
+  };
   const journalOperation = postgres && (await offerJournal(journal, data, closing));
   const refusesInOutage = () => live.current.backupOutage === 'refuse';
   const commits =
@@ -117,6 +127,8 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
     journalOperation,
     events,
     retention,
+    checkStore,
+    historyFile: new HistoryFile(data),
   };
 }
 

@@ -6,7 +6,6 @@ import { readPendingRestore, verifyRestored } from '../../backup/restore/pending
 import { convertSnapshots } from '../../convert/earlier-snapshots.ts';
 import type { Log } from '../../core/log.ts';
 import { checkRowsAtStart, followJournal } from '../../log/check-rows.ts';
-import { serverHistory } from '../../log/history/server-history.ts';
 import { openCustodians } from '../../operator/custodians/start.ts';
 import type { Audit, StartupRecovery } from '../../platform/audit/open-audit.ts';
 import { engineAuthenticator } from '../../platform/database/engine-authenticator.ts';
@@ -22,24 +21,31 @@ import type { EnginePairs } from './engines.ts';
 import { connectEngines } from './engines.ts';
 import type { StoreAndJournal } from './store-and-journal.ts';
 
-/** Connects the engines, loads the domain state into them, and recovers the journal after an unclean shutdown. */
+/** Connects the engines. They get the domain state again after a restart, once `unseal` has set `loaded.domain`. */
+export function openEngines({ log, closing }: StartContext, pairs: EnginePairs, { audit }: StoreAndJournal) {
+  const loaded: { domain?: Domain } = {};
+  const { engine, watch } = connectEngines(pairs, {
+    sessions: audit.sessions,
+    domain: () => loaded.domain,
+    log,
+  });
+  closing.defer(() => engine.close());
+  return { engine, watch, loaded };
+}
+
+/** Loads the domain state into the engines, and recovers the journal after an unclean shutdown. */
 export async function unseal(
   opening: StartContext,
-  pairs: EnginePairs,
+  { engine: client, watch, loaded }: ReturnType<typeof openEngines>,
   { store, tables, postgres, sealFence, audit, events, freshRows, ...storage }: StoreAndJournal,
 ) {
   const { settings, live, log, closing } = opening;
-  let domain: Domain | undefined;
-  const { engine: client, watch } = connectEngines(pairs, {
-    sessions: audit.sessions,
-    domain: () => domain,
-    log,
-  });
-  closing.defer(() => client.close());
   const parts = { ...events, store, tables, engine: client, dev: settings.dev };
-  domain = closing.adopt(new Domain({ ...parts, log: (event, facts) => log.warn(event, facts) }), (open) =>
-    open.stop(),
+  const domain = closing.adopt(
+    new Domain({ ...parts, log: (event, facts) => log.warn(event, facts) }),
+    (open) => open.stop(),
   );
+  loaded.domain = domain;
   const engine = reloadingEngine(client, () => domain.refresh());
   const authenticator = engineAuthenticator(engine);
   const rows = await openRows(domain.guardedStore, authenticator);
@@ -74,13 +80,11 @@ export async function unseal(
   const sharedSettings = postgres && (await SharedSettings.open(live, rows, ownRoots, log));
   const roots = sharedSettings === undefined ? ownRoots : sharedSettings.attestationRoots;
   const custodians = await openCustodians(opening, rows, domain, events, roots);
-  const opened = opening.clock.now();
   const pendingCalls = client.pendingCalls.bind(client);
   return {
     engine,
     authenticator,
     pendingCalls,
-    history: serverHistory(rows, events, async () => postgres?.started() ?? opened),
     watch,
     domain,
     rows,
@@ -114,4 +118,9 @@ export type Unsealed = Awaited<ReturnType<typeof unseal>>;
 /** The front before its services start. `started` is in milliseconds since the epoch. */
 export type OpenFront = StartContext &
   StoreAndJournal &
-  Unsealed & { readonly seal: CallSeal; readonly started: number };
+  Unsealed & {
+    readonly seal: CallSeal;
+    readonly started: number;
+    /** On a node, resolves when the repository has every change that calls wait for, or is known to be unavailable. */
+    readonly backedUp: () => Promise<unknown>;
+  };

@@ -69,7 +69,7 @@ async function fetchHead(client: Client, saved: Saved | undefined, onlyNew: bool
 
 const digestIn = ({ Body = '' }: Entry) => parseDigest({ body: Buffer.from(Body, 'base64') });
 
-/** Returns where the newest chain of digests begins. `audit new-log` begins one that covers the old entries again. */
+/** Returns where the newest chain of digests begins. `lockholm recover` begins one that covers the old entries again. */
 async function findChain(client: Client, { Earlier }: Head, begin: number, size: number): Promise<number> {
   let start = begin;
   if (Earlier.length === 0) return start;

@@ -10,7 +10,7 @@ import { coalesceRuns } from '../../database/coalesce-runs.ts';
 import { ignoreConflict } from '../../database/conflict.ts';
 import type { CommitResult, RowRef, Store, StoreChange, TableName } from '../../database/contract.ts';
 import type { RowAuthenticator, TableChanges } from '../../database/rows-contract.ts';
-import type { EncodedEvent, EventFacts, ServerJournal } from '../contract.ts';
+import type { EncodedEvent, EventFacts, JournalEntry, ServerJournal } from '../contract.ts';
 import { isLostEntry } from '../entry.ts';
 import { type EventAccount, lockholmEvent } from '../lockholm-event.ts';
 import {
@@ -44,6 +44,17 @@ const SAVE_AFTER = { entries: 50_000, changes: 10_000 };
 
 const VERIFIED_AT_ONCE = 200;
 
+/** An entry that changes a key or a right. Its index is `from` or later. */
+export interface Decision {
+  readonly from: number;
+  readonly event: string;
+}
+
+/** The row of the table `setting` that lists the gaps. If its loss counted, a second failover would hold the server. */
+export const GAPS_ROW = 'gaps';
+const isDecision = (rows: readonly RowEntry[]): boolean =>
+  rows.some(([table, id]) => table !== 'setting' || id !== GAPS_ROW);
+
 const asFeedEntry = ([table, id, state]: RowEntry) => ({
   table,
   id,
@@ -66,6 +77,10 @@ export class RowLog {
   #index = 0;
   #sequence = 0;
   #unsaved = 0;
+  #lastRead: Decision | undefined;
+  #lastCommitted: Decision | undefined;
+  /** The entries of this node's commits that have not been read from the journal yet. */
+  readonly #unread = new Set<string>();
   /**
    * The keys of the rows that commits or the change feed have named since the journal was read. The empty id stands for a
    * whole table. Each mention has an object of its own.
@@ -83,12 +98,23 @@ export class RowLog {
     const { index, sequence = 0, states } = await this.#snapshots.load();
     await journal.catchUp();
     this.states = states;
+    this.#lastCommitted = undefined;
     this.onChange?.('unknown');
     this.isIncomplete = index < journal.first;
     [this.savedIndex, this.#index, this.#sequence] = [index, Math.min(index, journal.size), sequence];
     await this.#readJournal();
     // A truncated journal will use these indexes again.
     if (index > journal.size) await this.#save().catch(ignoreConflict);
+  }
+
+  /** The last decision that this node has committed or read. It is the same object until there is another. */
+  get lastDecision(): Decision | undefined {
+    return this.#lastCommitted ?? this.#lastRead;
+  }
+
+  /** Whether the change feed or a commit has named a row since the journal was read. */
+  get hasUnread(): boolean {
+    return this.#behind.size > 0;
   }
 
   /** Notes that a row may have changed, or without an id, any row of the table. */
@@ -115,9 +141,14 @@ export class RowLog {
   async commit(change: StoreChange, rows: readonly RowEntry[]): Promise<CommitResult> {
     const parts = await splitChange(this.#authenticator, { rows });
     const copies = [...(change.copies ?? []), ...parts.map((facts) => this.#event(ROWS_CHANGED, facts))];
+    const decision = { from: this.#parts.journal.size, event: copies.at(-1)?.id ?? '' };
+    if (isDecision(rows)) this.#unread.add(decision.event);
     try {
-      return await this.#parts.store.commit({ ...change, copies });
+      const result = await this.#parts.store.commit({ ...change, copies });
+      if (this.#unread.has(decision.event)) this.#lastCommitted = decision;
+      return result;
     } finally {
+      this.#unread.delete(decision.event);
       // Otherwise a row that is put back at once would still match the states.
       for (const [table, id] of rows) this.markBehind(table, id);
     }
@@ -184,13 +215,23 @@ export class RowLog {
     for await (const entry of journal.read(next, 'own')) {
       next = entry.index + 1;
       if (isLostEntry(entry)) this.isIncomplete = true;
-      if (isRowsChanged(entry) && claims.push(claimIn(entry)) >= VERIFIED_AT_ONCE) await verify();
+      if (!isRowsChanged(entry)) continue;
+      const claim = claimIn(entry);
+      if (Array.isArray(claim.rows) && isDecision(claim.rows)) this.#noteRead(entry);
+      if (claims.push(claim) >= VERIFIED_AT_ONCE) await verify();
     }
     await verify();
     // A single server of commit 3af76ff0 numbered its changes, because it could append them late or twice.
     for (const change of changes.sort((a, b) => a.sequence - b.sequence)) this.#apply(change);
     [this.#index, this.#sequence] = [Math.max(next, size), highest];
     if (changes.length > 0) this.onChange?.(changes.flatMap(({ rows }) => rows.map(asFeedEntry)));
+  }
+
+  /** An own commit stays the last decision until it is read, because the entries before it are older. */
+  #noteRead({ index, id }: JournalEntry): void {
+    this.#lastRead = { from: index, event: id };
+    this.#unread.delete(id);
+    if (this.#lastCommitted?.event === id) this.#lastCommitted = undefined;
   }
 
   #apply({ rows }: RowsChanged): void {

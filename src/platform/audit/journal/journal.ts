@@ -112,6 +112,22 @@ export class BlockJournal implements ServerJournal {
     return this.#damage ?? this.#opened?.appender.failure;
   }
 
+  /** This node's writer, and how many of its batches the store has acknowledged. */
+  get answered(): { readonly writer: string; readonly batches: number } {
+    const { name, stored } = this.#open.appender.writer;
+    return { writer: name, batches: stored };
+  }
+
+  /** Whether a store has every block that this node has seen. Rejects with JournalError or StoreError. */
+  async isContinuedBy(store: JournalStore): Promise<boolean> {
+    if (this.#opened === undefined) return true;
+    const { head } = await readHead({ ...this.#opened.parts, store });
+    return new Links().follow(store, this.#head, head).then(
+      () => true,
+      (error: unknown) => (error instanceof JournalError ? false : Promise.reject(error)),
+    );
+  }
+
   /** Rejects with RangeError for an event that the format cannot hold, else with JournalError. */
   append(event: EncodedEvent): Promise<void> {
     try {

@@ -117,10 +117,11 @@ export class PostgresJournalStore extends Reads implements JournalStore {
   readonly compressesBatches = true;
   /** A segment is a partition, and PostgreSQL plans slowly if there are many. */
   readonly isSegmentFull = false;
-  readonly #rows: Pick<PostgresStore, 'cut'>;
+  readonly #rows: Pick<PostgresStore, 'database' | 'gate' | 'cut'>;
 
-  constructor(rows: Pick<PostgresStore, 'database' | 'cut'>) {
-    super(rows.database);
+  /** With `transaction`, it reads and extends the journal there. */
+  constructor(rows: Pick<PostgresStore, 'database' | 'gate' | 'cut'>, transaction?: Queryable) {
+    super(transaction ?? rows.database);
     this.#rows = rows;
   }
 
@@ -134,8 +135,9 @@ export class PostgresJournalStore extends Reads implements JournalStore {
 
   /** The pool repeats a statement whose answer was lost. Numbering drops the second copy. */
   async append({ data, mac }: LogBatch, fence?: RowRef) {
-    const values = [data, mac, fence?.table, fence?.id];
-    await this.database.query('SELECT lockholm.log_append($1, $2, $3, $4)', values);
+    const { database, gate } = this.#rows;
+    const sql = 'SELECT lockholm.log_append($1, $2, $3, $4) WHERE lockholm.require_opening($5)';
+    await database.query(sql, () => [data, mac, fence?.table, fence?.id, gate.opening]);
   }
 
   commit<T>(batch: LogBatch, send: (batch: LogBatch) => Promise<T>): Promise<T> {
@@ -149,7 +151,7 @@ export class PostgresJournalStore extends Reads implements JournalStore {
     );
     const batches = [taken.map(String), refused.map(String)];
     const [result] = await this.database.query<{ done: boolean }>(
-      'SELECT lockholm.log_extend($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11) AS done',
+      'SELECT lockholm.log_extend($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11) AS done WHERE lockholm.require_primary()',
       [oldMac, head.content, head.mac, segment, ...columns, JSON.stringify(accounts), ...batches],
     );
     return result?.done === true;

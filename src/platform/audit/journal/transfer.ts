@@ -1,10 +1,10 @@
 /** Reads a journal for a backup, and writes one for a restore or a conversion. Indexes and leaves stay as they are. */
 import { MIB } from '../../../core/lru-cache.ts';
-import { type JournalEntry, JournalError } from '../contract.ts';
+import { type JournalEntry, JournalError, type ReadFilter } from '../contract.ts';
 import { entryTime } from '../entry.ts';
 import { type LogRecord, recordSize } from './format.ts';
 import { createHead, type Extension, extendLog, type LogParts, readHead, type StoredHead } from './head.ts';
-import { siftBatches } from './numbering.ts';
+import { type SiftedPage, siftBatches } from './numbering.ts';
 import { LogReader } from './reader.ts';
 import type { JournalCut } from './store.ts';
 import { WriterStates } from './writers.ts';
@@ -21,23 +21,26 @@ export interface LogSnapshot {
   /** Returns the first index of each partition, in order. */
   partitions(): Promise<readonly number[]>;
   /** Yields the entries from `index`, or from `first` if that is later. */
-  read(index: number): AsyncIterable<JournalEntry>;
-  /** Yields the events that have no index yet, each once. The rows of the cut may depend on them. */
-  unnumbered(): AsyncIterable<LogRecord>;
+  read(index: number, filter?: ReadFilter): AsyncIterable<JournalEntry>;
+  readonly stored: StoredHead;
+  /** The events that have no index yet, each once. The rows of the cut may depend on them. */
+  readonly unnumbered: readonly LogRecord[];
+  /** The ids of their batches, and the writers once those are numbered. */
+  readonly taken: readonly bigint[];
+  readonly writers: WriterStates;
 }
 
 /** Rejects with JournalError or StoreError. */
 export async function snapshotLog(parts: LogParts<JournalCut['journal']>): Promise<LogSnapshot> {
-  const { head, waiting } = await readHead(parts);
+  const { head, mac, waiting } = await readHead(parts);
   const { name, first, size, lastTime } = head;
   const reader = new LogReader(parts, () => head);
-  async function* unnumbered() {
-    const writers = new WriterStates(head);
-    for (let [from, newest] = waiting ?? [1n, 0n]; from <= newest; ) {
-      const { events, taken } = await siftBatches(parts, head, writers, [from, newest]);
-      yield* events;
-      from = (taken.at(-1) ?? newest) + 1n;
-    }
+  const writers = new WriterStates(head);
+  const pages: SiftedPage[] = [];
+  for (let [from, newest] = waiting ?? [1n, 0n]; from <= newest; ) {
+    const page = await siftBatches(parts, head, writers, [from, newest]);
+    pages.push(page);
+    from = (page.taken.at(-1) ?? newest) + 1n;
   }
   return {
     name,
@@ -45,8 +48,11 @@ export async function snapshotLog(parts: LogParts<JournalCut['journal']>): Promi
     size,
     lastTime,
     partitions: () => reader.segments(),
-    read: (index) => reader.read(Math.max(index, first)),
-    unnumbered,
+    read: (index, filter) => reader.read(Math.max(index, first), filter),
+    stored: { head, mac },
+    unnumbered: pages.flatMap(({ events }) => events),
+    taken: pages.flatMap(({ taken }) => taken),
+    writers,
   };
 }
 

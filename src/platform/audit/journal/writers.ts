@@ -30,6 +30,11 @@ export class Writer {
     return performance.now() - this.#lastUse > HOUR_MS;
   }
 
+  /** How many of its batches the store has acknowledged. */
+  get stored(): number {
+    return this.#stored;
+  }
+
   /** Returns the header of the next batch. The caller MUST call `settle` with its number. */
   begin(base: number): BatchHeader {
     const now = performance.now();
@@ -62,6 +67,11 @@ export class WriterStates {
   constructor(head: Head) {
     this.#head = head;
     this.#writers = new Map(Object.entries(head.writers));
+  }
+
+  /** Returns how many batches of a writer have arrived, or undefined if it is not known. */
+  storedBy(writer: string): number | undefined {
+    return this.#writers.get(writer)?.stored;
   }
 
   admit(batch: BatchHeader): 'new' | 'repeated' | 'stale' {

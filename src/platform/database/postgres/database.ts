@@ -28,8 +28,11 @@ export interface Transaction extends Queryable {
 export class Database implements Queryable {
   /** The URL without its password. */
   readonly name: string;
-  /** Resolves if the database has lost commits or has another schema. Every later statement fails with this error. */
+  /** Resolves if the database has another schema. Every later statement fails with this error. */
   readonly failed: Promise<StoreError>;
+  /** Called when the gate refuses a statement. Statements wait until it resolves. It MUST NOT reject. */
+  onGated: (() => Promise<void>) | undefined;
+  #checking: Promise<void> | undefined;
   readonly #fail: (error: StoreError) => void;
   readonly #pool: pg.Pool;
   readonly #trust: readonly TrustMaterial<unknown>[];
@@ -73,11 +76,15 @@ export class Database implements Queryable {
 
   /**
    * Runs one statement in a transaction of its own. If the connection fails, the statement is sent again until `waitMs`
-   * have passed, so it MUST be safe to run twice.
+   * have passed, so it MUST be safe to run twice. If `values` is a function, it is called for each attempt.
    */
-  query<T>(sql: string, values: readonly unknown[] = [], waitMs = DATABASE_WAIT_MS): Promise<T[]> {
+  query<T>(
+    sql: string,
+    values: readonly unknown[] | (() => readonly unknown[]) = [],
+    waitMs = DATABASE_WAIT_MS,
+  ): Promise<T[]> {
     return this.#retry(waitMs, async (client, remainingMs) => {
-      const rows = await send<T>(client, sql, values, remainingMs);
+      const rows = await send<T>(client, sql, typeof values === 'function' ? values() : values, remainingMs);
       this.#release(client, false);
       return rows;
     });
@@ -139,6 +146,7 @@ export class Database implements Queryable {
     const deadline = performance.now() + waitMs;
     const remaining = () => Math.ceil(deadline - performance.now());
     for (let isInDoubt = false; ; ) {
+      if (this.#checking) await this.#waitForCheck(this.#checking, remaining());
       if (this.#failure) throw this.#failure;
       let client: pg.PoolClient | undefined;
       try {
@@ -151,6 +159,7 @@ export class Database implements Queryable {
         const { error, kind } = this.#diagnose(cause);
         // An earlier attempt may have been applied, so `full` would promise too much.
         if (isInDoubt && error.code === 'full') throw new StoreError('unavailable', error.message);
+        if (kind === 'gated' && this.#checking && remaining() > 0) continue;
         if (kind !== 'transient' || remaining() < 2 * RETRY_MS) throw error;
         isInDoubt ||= client !== undefined;
       }
@@ -158,9 +167,20 @@ export class Database implements Queryable {
     }
   }
 
+  async #waitForCheck(checking: Promise<void>, ms: number): Promise<void> {
+    const late = Promise.withResolvers<never>();
+    const message = `database ${this.name}: this node is checking that it has lost nothing`;
+    using _ = setTimeout(() => late.reject(new StoreError('unavailable', message)), Math.max(ms, 1));
+    await Promise.race([checking, late.promise]);
+  }
+
   #diagnose(cause: unknown): ReturnType<typeof diagnose> {
     if (this.#failure) return { error: this.#failure, kind: 'fatal' };
     const found = diagnose(cause, this.name);
+    if (found.kind === 'gated')
+      this.#checking ??= this.onGated?.().finally(() => {
+        this.#checking = undefined;
+      });
     if (found.kind === 'fatal') {
       this.#failure = found.error;
       this.#fail(found.error);

@@ -5,13 +5,17 @@ import { DatabaseDownError, StoreError, type StoreErrorCode } from '../contract.
 
 interface Rule {
   readonly code: StoreErrorCode;
-  /** `transient`: the statement may succeed on another connection. `fatal`: the node must stop. */
-  readonly kind: 'transient' | 'refused' | 'fatal';
+  /**
+   * `transient`: the statement may succeed on another connection. `gated`: it may succeed once the node has checked that
+   * the database has lost nothing. `fatal`: the node must stop.
+   */
+  readonly kind: 'transient' | 'gated' | 'refused' | 'fatal';
   readonly advice?: string;
 }
 
 const transient: Rule = { code: 'unavailable', kind: 'transient' };
 const refused: Rule = { code: 'unavailable', kind: 'refused' };
+const gated: Rule = { code: 'unavailable', kind: 'gated' };
 const badTls: Rule = { ...refused, advice: 'Check sslmode and sslrootcert in the URL' };
 const noPassword: Rule = {
   ...refused,
@@ -35,18 +39,8 @@ const rules: ReadonlyMap<string, Rule> = new Map<string, Rule>([
   ['XX001', damaged],
   ['XX002', damaged],
   ['LH001', { code: 'newer-schema', kind: 'fatal', advice: 'Run the release that the other nodes run' }],
-  [
-    'LH002',
-    {
-      code: 'corrupt',
-      kind: 'fatal',
-      advice:
-        'The database has lost acknowledged commits, as after a failover to an asynchronous standby. ' +
-        'Revoked rights and disabled keys may be valid again: read docs/operate/several-nodes.md, ' +
-        'then start one node with --accept-lost-commit and the id of that commit, ' +
-        'or, if there are custodians, run lockholm backup restore',
-    },
-  ],
+  ['LH002', gated],
+  ['LH003', gated],
 ]);
 
 /** Converts an error of the driver. The message never has a row's content or the password. */
@@ -58,7 +52,7 @@ export function diagnose(cause: unknown, name: string): { error: StoreError; kin
     '',
   );
   const message = `database ${name}: ${detail}${rule.advice === undefined ? '' : `. ${rule.advice}`}`;
-  const Failure = rule.kind === 'transient' ? DatabaseDownError : StoreError;
+  const Failure = rule.kind === 'transient' || rule.kind === 'gated' ? DatabaseDownError : StoreError;
   return { error: new Failure(rule.code, message), kind: rule.kind };
 }
 

@@ -1,7 +1,5 @@
 /** Changes a database that no node is using, for a restore. */
 import { type Row, type StoreCut, StoreError, type TableName } from '../contract.ts';
-import { isAlive, type NodeRecord, nodeTable } from '../nodes.ts';
-import { decodeRow } from '../row-content.ts';
 import type { Database, Queryable } from './database.ts';
 
 const LOCK_HEAD = 'SELECT lockholm.require_durability() FROM lockholm.head FOR UPDATE';
@@ -32,7 +30,7 @@ export async function lastRestore(database: Queryable) {
 export const completeRestore = (database: Queryable, id: string) =>
   database.query('UPDATE lockholm.restore SET is_complete = true WHERE id = $1', [id]);
 
-const recordRestore = (database: Queryable, id: string) =>
+export const recordRestore = (database: Queryable, id: string) =>
   database.query(
     'INSERT INTO lockholm.restore VALUES (true, $1, false) ON CONFLICT (only_row) DO UPDATE SET id = $1, is_complete = false',
     [id],
@@ -52,31 +50,26 @@ export const loadRows = (database: Database, cut: StoreCut, restore: string): Pr
     await recordRestore(transaction, restore);
   });
 
-/** Marks a database as restored, and empties some tables. Rejects with StoreError if it is empty or a node runs. */
-export const markRestored = (
-  database: Database,
-  restore: string,
-  emptied: readonly TableName[],
-): Promise<void> =>
-  database.transaction(async (transaction) => {
-    await transaction.query(LOCK_HEAD);
-    const refuse = (why: string) =>
-      new StoreError('conflict', `database ${database.name} ${why}. Nothing was changed`);
-    if (!(await hasData(transaction))) throw refuse('is empty: leave out --in-place to fill it');
-    const nodes = await transaction.query<Row & { readonly now: number }>(
-      `SELECT tbl AS "table", id, version::float8, content, mac, (extract(epoch FROM clock_timestamp()) * 1000)::float8 AS now
-       FROM lockholm.stored_row WHERE tbl = $1`,
-      [nodeTable.name],
-    );
-    if (nodes.some((row) => isAlive(decodeRow<NodeRecord>(row).value, row.now)))
-      throw refuse('has running nodes: stop them all, and wait ten seconds');
-    await transaction.query('DELETE FROM lockholm.stored_row WHERE tbl = ANY ($1)', [emptied]);
-    // A node that is only frozen has seen a mark that is now gone, so it stops.
-    await transaction.query('DELETE FROM lockholm.commit_mark');
-    await transaction.query(
-      `WITH head AS (UPDATE lockholm.head SET mark = gen_random_uuid(), lost = '{}', accepted = accepted + 1
-         RETURNING mark, position)
-       INSERT INTO lockholm.commit_mark SELECT mark, position, '[]' FROM head`,
-    );
-    await recordRestore(transaction, restore);
-  });
+/** Writes rows as they are. Version 0 deletes a row. No two may have the same table and id. */
+export const replaceRows = (database: Queryable, rows: readonly Row[]) =>
+  database.query(
+    `WITH given AS (SELECT * FROM unnest($1::text[], $2::text[], $3::bigint[], $4::bytea[], $5::bytea[])
+         AS given (tbl, id, version, content, mac)),
+       deleted AS (DELETE FROM lockholm.stored_row r USING given g
+         WHERE g.version = 0 AND r.tbl = g.tbl COLLATE "C" AND r.id = g.id COLLATE "C")
+     INSERT INTO lockholm.stored_row SELECT * FROM given WHERE version > 0
+     ON CONFLICT (tbl, id) DO UPDATE SET version = excluded.version, content = excluded.content, mac = excluded.mac`,
+    COLUMNS.map((name) => rows.map((row) => row[name])),
+  );
+
+/** Empties some tables and the change feed, and continues at `position`. */
+export async function breakHistory(database: Queryable, emptied: readonly TableName[], position: string) {
+  await database.query('DELETE FROM lockholm.stored_row WHERE tbl = ANY ($1)', [emptied]);
+  await database.query('DELETE FROM lockholm.change');
+  await database.query('DELETE FROM lockholm.commit_mark');
+  await database.query(
+    `WITH head AS (UPDATE lockholm.head SET mark = gen_random_uuid(), position = $1, pruned = $1 RETURNING mark, position)
+     INSERT INTO lockholm.commit_mark SELECT mark, position, '[]' FROM head`,
+    [position],
+  );
+}

@@ -17,10 +17,10 @@ import { accountRange, usageSql } from '../ledger-sql.ts';
 import { prefixEnd } from '../prefix.ts';
 import { newestSchema } from '../sqlite/migrate.ts';
 import type { PostgresAddress } from './address.ts';
-import { type CommitMark, CommitWatch, type CommitWatchOptions } from './commit-watch.ts';
 import { CommitQueue, type Outcome } from './commits.ts';
 import { openCut, type PostgresCut } from './cut.ts';
 import { Database, type Queryable } from './database.ts';
+import { type CommitMark, Gate, readGateHead } from './gate.ts';
 import { ensureSchema, readSchema } from './migrate.ts';
 
 interface Head extends CommitMark {
@@ -45,10 +45,8 @@ const CHANGES = `
     9223372036854775807)
   WHERE ${ON_PRIMARY} AND $1 BETWEEN h.pruned AND h.position ORDER BY c.position, c.n`;
 
-export interface PostgresOptions extends CommitWatchOptions {
+export interface PostgresOptions {
   readonly keepChanges?: number;
-  /** Opens a database that has lost commits, without accepting the loss. Only `database` can then be used. */
-  readonly isForRestore?: boolean;
   /** If the database has an older schema, this is awaited, and then the schema is read again. */
   readonly whileOlder?: () => Promise<void>;
 }
@@ -56,18 +54,22 @@ export interface PostgresOptions extends CommitWatchOptions {
 /** Connects, and creates the tables in a new database. Rejects with StoreError `newer-schema`, `corrupt` or `unavailable`. */
 export async function openPostgresStore(
   address: PostgresAddress,
-  { keepChanges = KEEP_CHANGES, whileOlder, isForRestore, ...options }: PostgresOptions = {},
+  { keepChanges = KEEP_CHANGES, whileOlder }: PostgresOptions = {},
 ): Promise<PostgresStore> {
   const database = new Database(address);
-  let store: PostgresStore | undefined;
   try {
     await ensureSchema(database);
     while (whileOlder !== undefined && (await readSchema(database)) < newestSchema()) await whileOlder();
-    store = new PostgresStore(database, await CommitWatch.open(database, address, options), keepChanges);
-    if (!isForRestore || (await readSchema(database)) !== newestSchema()) await store.position();
-    return store;
+    const [schema, needed] = [await readSchema(database), newestSchema()];
+    if (schema !== needed)
+      throw new StoreError(
+        'newer-schema',
+        `database ${database.name}: it has schema ${schema}, and this node needs schema ${needed}. Run the release that the other nodes run`,
+      );
+    const head = await readGateHead(database);
+    return new PostgresStore(database, new Gate(address, database, head), keepChanges);
   } catch (error) {
-    await (store ?? database).close();
+    await database.close();
     throw error;
   }
 }
@@ -75,23 +77,18 @@ export async function openPostgresStore(
 export class PostgresStore implements Store {
   /** The pool, for the tables that are not rows. Closing the store closes it. */
   readonly database: Database;
-  /** Resolves if the database has lost commits or has another schema. The node must then stop. */
+  /** Resolves if the database has another schema. The node must then stop. */
   readonly failed: Promise<StoreError>;
+  readonly gate: Gate;
   readonly #schema = newestSchema();
   readonly #keepChanges: number;
   readonly #commits = new CommitQueue((changes) => this.#commitGroup(changes));
-  readonly #watch: CommitWatch;
 
-  constructor(database: Database, watch: CommitWatch, keepChanges: number) {
-    this.failed = watch.failed;
-    this.#watch = watch;
+  constructor(database: Database, gate: Gate, keepChanges: number) {
+    this.failed = database.failed;
+    this.gate = gate;
     this.database = database;
     this.#keepChanges = keepChanges;
-  }
-
-  /** Lets hosts of HSMs and volumes tell this database from a copy. */
-  get commits(): Pick<CommitWatch, 'lastLine' | 'lacks'> {
-    return this.#watch;
   }
 
   /** The row may stay in a cache, so the node must notice the loss of its commit. It is therefore read with the head. */
@@ -100,7 +97,7 @@ export class PostgresStore implements Store {
     checkId(id);
     const values = [...this.#expectedHead(), table, id];
     const found = only(await this.database.query<CommitMark & (Row | NoRow)>(ROW_WITH_HEAD, values));
-    this.#watch.see({ position: found.position, mark: found.mark });
+    this.gate.see(found);
     if (found.version === null) return undefined;
     return { table, id, version: found.version, content: found.content, mac: found.mac };
   }
@@ -183,32 +180,27 @@ export class PostgresStore implements Store {
     return only(await this.database.query<{ now: number }>(sql, [])).now;
   }
 
-  /** Returns when the database's server started, in milliseconds since the epoch. */
-  async started(): Promise<number> {
-    const sql = 'SELECT floor(extract(epoch FROM pg_postmaster_start_time()) * 1000)::float8 AS time';
-    return only(await this.database.query<{ time: number }>(sql, [])).time;
-  }
-
   close(): Promise<void> {
-    return this.#commits.between(() => this.database.close().finally(() => this.#watch.close()));
+    return this.#commits.between(() => this.database.close());
   }
 
   async #readHead(database: Queryable): Promise<Head> {
     const sql = 'SELECT position, mark, pruned, schema FROM lockholm.checked_head($1, $2, $3)';
-    return this.#watch.see(only(await database.query<Head>(sql, this.#expectedHead())));
+    return this.gate.see(only(await database.query<Head>(sql, this.#expectedHead())));
   }
 
   /** If the answer is lost, the pool sends the statement again, and the database finds the group by its mark. */
   async #commitGroup(changes: string): Promise<readonly Outcome[]> {
+    const mark = randomUUID();
     const found = await this.database.query<CommitMark & { outcomes: Outcome[] }>(
-      'SELECT * FROM lockholm.commit_group($1, $2, $3, $4, $5, $6)',
-      [...this.#expectedHead(), randomUUID(), changes, this.#keepChanges],
+      'SELECT * FROM lockholm.commit_group($1, $2, $3, $4, $5, $6) WHERE lockholm.require_opening($7)',
+      () => [...this.#expectedHead(), mark, changes, this.#keepChanges, this.gate.opening],
     );
-    return this.#watch.see(only(found)).outcomes;
+    return this.gate.see(only(found)).outcomes;
   }
 
   #expectedHead(): readonly unknown[] {
-    const { seen } = this.#watch;
+    const { seen } = this.gate;
     return [this.#schema, seen?.position, seen?.mark];
   }
 }

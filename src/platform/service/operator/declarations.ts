@@ -80,6 +80,7 @@ export const declarations = {
   DelayOrderNotice: { reveals: 'server', writes: 'safeguards', action: 'disclose' },
   DeleteBackup: { reveals: 'server', writes: 'safeguards', action: 'erase-backups' },
   DescribeBackup: { reveals: 'server', writes: 'nothing' },
+  DescribeRecovery: { reveals: 'server', writes: 'nothing' },
   DescribeCustodians: { reveals: 'server', writes: 'nothing' },
   DescribeDomain: { reveals: 'server', writes: 'nothing' },
   DescribeHandOver: { reveals: 'inventory', writes: 'nothing' },

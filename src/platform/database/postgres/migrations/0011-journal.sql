@@ -55,3 +55,73 @@ BEGIN
       VALUES (decode(change->'batch'->>'data', 'base64'), decode(change->'batch'->>'mac', 'base64'));
   END IF;
 END $$;
+
+-- The gate: docs/formats/store-postgres.md, "The gate".
+ALTER TABLE lockholm.head
+  DROP lost,
+  DROP unrecorded,
+  ADD opened_on timestamptz DEFAULT pg_postmaster_start_time(),
+  ADD opened_as name DEFAULT current_database(),
+  ADD opening integer NOT NULL DEFAULT 0,
+  ADD resumed jsonb,
+  ADD gap jsonb;
+
+CREATE TABLE lockholm.report (
+  node          text COLLATE "C" PRIMARY KEY,
+  made_on       timestamptz NOT NULL DEFAULT pg_postmaster_start_time(),
+  is_confirming boolean NOT NULL,
+  history       jsonb
+);
+
+CREATE FUNCTION lockholm.is_open(latest lockholm.head) RETURNS boolean LANGUAGE sql STABLE
+  RETURN coalesce(latest.opened_on = pg_postmaster_start_time() AND latest.opened_as = current_database(), false);
+
+-- Returns the head. Raises an error on a standby, and while the gate is closed.
+CREATE FUNCTION lockholm.open_head() RETURNS lockholm.head LANGUAGE plpgsql STABLE AS $$
+DECLARE
+  latest lockholm.head;
+BEGIN
+  IF pg_is_in_recovery() THEN
+    RAISE 'the server is a standby, not the primary' USING ERRCODE = 'read_only_sql_transaction';
+  END IF;
+  SELECT * INTO STRICT latest FROM lockholm.head WHERE only_row;
+  IF NOT lockholm.is_open(latest) THEN
+    RAISE 'the nodes are checking that it has lost nothing' USING ERRCODE = 'LH003';
+  END IF;
+  RETURN latest;
+END $$;
+
+-- Every read calls this, because any connection may lead to a standby, whose old rows would then stay in a cache.
+CREATE OR REPLACE FUNCTION lockholm.require_primary() RETURNS boolean LANGUAGE plpgsql STABLE
+SET enable_seqscan = off SET jit = off AS $$
+BEGIN
+  RETURN (lockholm.open_head()).only_row;
+END $$;
+
+-- Every write of events calls this, so that a node which slept through an opening of the gate checks the database too.
+CREATE FUNCTION lockholm.require_opening(node_opening integer) RETURNS boolean LANGUAGE plpgsql STABLE
+SET enable_seqscan = off SET jit = off AS $$
+BEGIN
+  IF (lockholm.open_head()).opening <> node_opening THEN
+    RAISE 'this node is checking that it has lost nothing' USING ERRCODE = 'LH003';
+  END IF;
+  RETURN true;
+END $$;
+
+-- Returns the head. Raises an error unless the gate is open, with the node's schema and the last commit it has seen.
+-- The mark reveals lost commits even after other nodes have reused their positions.
+CREATE OR REPLACE FUNCTION lockholm.checked_head(node_schema integer, seen_position bigint, seen_mark uuid)
+RETURNS lockholm.head LANGUAGE plpgsql STABLE SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+  latest lockholm.head := lockholm.open_head();
+BEGIN
+  IF latest.schema <> node_schema THEN
+    RAISE 'it has schema %, and this node needs schema %', latest.schema, node_schema USING ERRCODE = 'LH001';
+  END IF;
+  IF seen_mark <> latest.mark AND seen_position >= latest.pruned THEN
+    IF NOT EXISTS (SELECT FROM lockholm.commit_mark WHERE mark = seen_mark) THEN
+      RAISE 'it lacks commit %, which this node has seen', seen_mark USING ERRCODE = 'LH002';
+    END IF;
+  END IF;
+  RETURN latest;
+END $$;

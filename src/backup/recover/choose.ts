@@ -1,0 +1,93 @@
+/**
+ * Carries out the operator's choice for the database of nodes. Either way the database then counts as restored: a new log
+ * begins, and all accounts are suspended until the custodians approve. So nothing outside it is touched before that.
+ */
+import { rm } from 'node:fs/promises';
+import { canonicalJson } from '../../core/canonical-json.ts';
+import { enterGate, type InsideGate } from '../../platform/database/postgres/gate.ts';
+import { breakHistory, lastRestore, recordRestore } from '../../platform/database/postgres/loader.ts';
+import { choicePath, pendingRestorePath } from '../../platform/files/data-files.ts';
+import { replaceFileDurably } from '../../platform/files/durable-file.ts';
+import { sharedSettingsTable } from '../../settings/shared-row.ts';
+import { BackupError } from '../errors.ts';
+import { progressTable } from '../nodes/records.ts';
+import type { Archive } from '../repository/archive.ts';
+import type { Point } from '../repository/point.ts';
+import type { PendingRestore } from '../restore/pending-restore.ts';
+import type { Choice } from './hold.ts';
+import {
+  acceptLostCommits,
+  countOpening,
+  emptiedTables,
+  findNewest,
+  type ReconcilerParts,
+  rollPartsFor,
+} from './reconciler.ts';
+import { applyPoints, findMissed } from './roll-forward.ts';
+import { readLiveNodes, readStoredState, reportedLosses, type StoredState } from './stored-state.ts';
+
+/**
+ * It can be repeated after a kill or an outage, because the choice is removed last. Rejects with BackupError if the
+ * choice is not possible; it is then removed too.
+ */
+export async function carryOut(choice: Choice, data: string, parts: ReconcilerParts): Promise<void> {
+  const newest = choice.way === 'forward' ? await findNewest(parts, true) : undefined;
+  try {
+    const pending = await enterGate(parts.database, (inside) => markRestored(choice, inside, newest, parts));
+    await replaceFileDurably(pendingRestorePath(data), `${canonicalJson(pending)}\n`, 0o600);
+  } catch (error) {
+    if (error instanceof BackupError) await rm(choicePath(data));
+    throw error;
+  }
+  await rm(choicePath(data));
+}
+
+async function markRestored(
+  { id, way }: Choice,
+  inside: InsideGate,
+  newest: Archive<Point> | undefined,
+  parts: ReconcilerParts,
+): Promise<PendingRestore> {
+  const state = await readStoredState(inside, parts.postgres, parts.engine);
+  if (state === undefined)
+    throw new BackupError('target', 'the database is empty, so there is nothing to recover');
+  if (
+    inside.head.isOpen &&
+    (await lastRestore(inside))?.id !== id &&
+    (await readLiveNodes(inside, parts.clock.now())).length > 0
+  )
+    throw new BackupError('target', 'the database has running nodes: stop them all, and wait ten seconds');
+  const point = way === 'forward' ? await rollForward(state, newest, parts) : undefined;
+  const [own, rolled] = [BigInt(inside.head.position), BigInt(point?.summary.position ?? 0)];
+  // The repository may lack revocations that were acknowledged in its outage. The accounts then stay suspended.
+  const after = point && (await readStoredState(inside, parts.postgres, parts.engine));
+  const isUpToDate = after !== undefined && !(await reportedLosses(after)).includes('decisions');
+  // The first start trusts the rows that no backup has, so none of them may decide anything.
+  await breakHistory(
+    inside,
+    [...emptiedTables(parts.tables), sharedSettingsTable.name, progressTable.name],
+    String(own > rolled ? own : rolled),
+  );
+  await recordRestore(inside, id);
+  await acceptLostCommits(inside);
+  await countOpening(inside);
+  return {
+    ...{ format: 2, id, store: 'in-place', isRecovery: true, clusters: [], proofs: [] },
+    backup: point?.summary.repository ?? '',
+    path: parts.repository?.path ?? '',
+    time: point?.summary.time ?? state.journal.lastTime,
+    newestPoint: (isUpToDate && point?.hash) || null,
+  };
+}
+
+async function rollForward(state: StoredState, newest: Archive<Point> | undefined, parts: ReconcilerParts) {
+  const roll = await rollPartsFor(parts, state, newest);
+  if (roll === undefined)
+    throw new BackupError(
+      'unavailable',
+      'the backup repository has no point of this server that can be read',
+    );
+  const missed = await findMissed(roll);
+  if (missed.points.length > 0) await applyPoints(roll, missed);
+  return roll.newest;
+}

@@ -1,0 +1,341 @@
+/**
+ * Decides whether the gate of a database opens: docs/decisions/one-history.md.
+ *
+ * Each node leaves its history at the gate. If all that were running find everything that they have seen, the gate opens
+ * at once. Otherwise the repository is asked, and the database is rolled forward if that is ahead. What is still missing
+ * then decides: lost events become a gap, and a lost change to a key or a right holds the server.
+ */
+import { setTimeout as delay } from 'node:timers/promises';
+import type { Clock } from '../../core/clock.ts';
+import { CodedError, messageOf } from '../../core/errors.ts';
+import type { Log } from '../../core/log.ts';
+import type { Engine } from '../../engine/protocol/messages.ts';
+import { findLoss, type History, type Loss } from '../../log/history/history.ts';
+import type { JournalStore } from '../../platform/audit/journal/store.ts';
+import { endedSealTable, leaderTable } from '../../platform/database/nodes.ts';
+import type { Database, Queryable } from '../../platform/database/postgres/database.ts';
+import {
+  closeGate,
+  enterGate,
+  type GateHead,
+  type InsideGate,
+  inspectIfOpen,
+  type JournalEnd,
+  lacksCommit,
+  readGateHead,
+} from '../../platform/database/postgres/gate.ts';
+import { breakHistory, lastRestore } from '../../platform/database/postgres/loader.ts';
+import type { PostgresStore } from '../../platform/database/postgres/store.ts';
+import type { Table, Tables } from '../../platform/database/table.ts';
+import { isoTime } from '../../platform/service/operator/shapes.ts';
+import { claimTable } from '../../services/s3/index.ts';
+import { sharedSettingsTable } from '../../settings/shared-row.ts';
+import { progressTable, segmentTable } from '../nodes/records.ts';
+import { type Archive, openPoint } from '../repository/archive.ts';
+import type { Point } from '../repository/point.ts';
+import { listNumbered, type Repository } from '../repository/repository.ts';
+import { openAuthentic } from '../write/point-writer.ts';
+import { behindText } from '../write/session.ts';
+import type { Hold } from './hold.ts';
+import { applyPoints, claimRepository, findMissed, type RollParts } from './roll-forward.ts';
+import {
+  readLiveNodes,
+  readReports,
+  readStoredState,
+  reportedLosses,
+  type StoredState,
+  writeReport,
+} from './stored-state.ts';
+
+export interface ReconcilerParts {
+  readonly postgres: PostgresStore;
+  /** Its statements MUST NOT wait for this check. */
+  readonly database: Database;
+  readonly engine: Engine;
+  readonly tables: Tables;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly repository: { readonly path: string; readonly files: Repository } | undefined;
+}
+
+/** What one node knows when it comes to the gate. */
+export interface Testimony {
+  readonly node: string;
+  readonly history: History | undefined;
+  /** Whether this node has served since its supervisor started. Only then does it know that its database is no copy. */
+  readonly wasServing: boolean;
+  /** The nodes that it has seen running. */
+  readonly nodes: readonly string[];
+  /** Present if the front has not restarted since. Returns whether a store has every block that it has read. */
+  readonly isContinuedBy?: (store: JournalStore) => Promise<boolean>;
+}
+
+/** `waiting`: other nodes have yet to report, or to complete a restore. `isIntact`: a running front can continue. */
+export type Outcome =
+  | { readonly is: 'open'; readonly head: GateHead; readonly isIntact: boolean }
+  | { readonly is: 'waiting' }
+  | { readonly is: 'held'; readonly hold: Hold };
+
+/** A running node reaches the gate within a second. One that comes later can still close it again. */
+const REPORTS_MS = 2000;
+/** Once a loss is known, the repository is probably ahead, and opening without it would make the two diverge. */
+const REPOSITORY_MS = { unsuspected: 10_000, afterLoss: 30_000 };
+/** The name of the report that records a hold because of the repository, so that a node without one is held too. */
+const REPOSITORY_REPORT = 'repository';
+
+/** These describe the database and its bucket, and stay true. A surviving row of another could delete a live object. */
+const KEPT: readonly Table<object>[] = [
+  claimTable,
+  leaderTable,
+  endedSealTable,
+  progressTable,
+  segmentTable,
+  sharedSettingsTable,
+];
+
+/** Returns the tables that no backup has, and whose rows do not fit a later state. */
+export const emptiedTables = ({ allTables }: Tables): readonly string[] =>
+  allTables.filter((table) => table.backup === 'never' && !KEPT.includes(table)).map(({ name }) => name);
+
+/** Returns the newest point, which is not authenticated yet, or undefined if the repository has none or does not answer in time. */
+export async function findNewest(
+  { repository, log }: ReconcilerParts,
+  hasLost: boolean,
+): Promise<Archive<Point> | undefined> {
+  if (repository === undefined) return undefined;
+  const read = async () => {
+    const name = (await listNumbered(repository.files, 'points')).at(-1);
+    return name === undefined ? undefined : openPoint(repository.files, name);
+  };
+  const late = delay(hasLost ? REPOSITORY_MS.afterLoss : REPOSITORY_MS.unsuspected, undefined, {
+    ref: false,
+  }).then(() => Promise.reject(new Error('no answer')));
+  return Promise.race([read(), late]).catch((error: unknown) => {
+    log.warn('the database cannot be compared with the backup repository', { reason: messageOf(error) });
+    return undefined;
+  });
+}
+
+/** One node's passage of the gate. Call `attempt` until the gate is open. */
+export class Reconciler {
+  readonly #parts: ReconcilerParts;
+  readonly #own: Testimony;
+  #arrived: number | undefined;
+  #hasLost = false;
+
+  constructor(parts: ReconcilerParts, own: Testimony) {
+    [this.#parts, this.#own] = [parts, own];
+  }
+
+  /** Rejects if the database or an engine fails. Nothing in the database has changed then, except this node's report. */
+  async attempt(): Promise<Outcome> {
+    const { database } = this.#parts;
+    if ((await lastRestore(database))?.isComplete === false) return { is: 'waiting' };
+    const passed = await inspectIfOpen(database, async (inside): Promise<Outcome | undefined> => {
+      const state = await this.#read(inside);
+      if (state !== undefined && (await this.#findOwnLoss(state)) !== 'nothing') return undefined;
+      return {
+        is: 'open',
+        head: inside.head,
+        isIntact: state !== undefined && (await this.#isIntact(state)),
+      };
+    });
+    if (passed !== undefined) return passed;
+    const reported = await enterGate(database, (inside) => this.#report(inside));
+    if (reported !== undefined) return reported;
+    const newest = await findNewest(this.#parts, this.#hasLost);
+    return enterGate(database, (inside) => this.#decide(inside, newest));
+  }
+
+  #read(inside: InsideGate): Promise<StoredState | undefined> {
+    return readStoredState(inside, this.#parts.postgres, this.#parts.engine);
+  }
+
+  /** The folder of a node that has not served may come from another database. */
+  #historyFor({ head }: InsideGate): History | undefined {
+    const { history, wasServing } = this.#own;
+    return wasServing || history?.commit.id === head.id ? history : undefined;
+  }
+
+  async #findOwnLoss(state: StoredState): Promise<Loss> {
+    const history = this.#historyFor(state.inside);
+    return history === undefined ? 'nothing' : findLoss(history, state);
+  }
+
+  /** Whether a running front can continue. Unlike a history, its caches are also spoilt by a loss that was accepted. */
+  async #isIntact(state: StoredState): Promise<boolean> {
+    const { inside, gaps, parts } = state;
+    const { history, isContinuedBy } = this.#own;
+    if (history === undefined || isContinuedBy === undefined || history.commit.id !== inside.head.id)
+      return false;
+    return (
+      inside.head.gap === null &&
+      (gaps.at(-1)?.number ?? 0) === history.gaps &&
+      (await lacksCommit(inside, history.commit, history.commit)) === false &&
+      (await this.#findOwnLoss(state)) === 'nothing' &&
+      isContinuedBy(parts.store)
+    );
+  }
+
+  /** Leaves this node's report. Returns undefined if the repository must be asked. */
+  async #report(inside: InsideGate): Promise<Outcome | undefined> {
+    const state = await this.#read(inside);
+    if (state === undefined) return this.#open(inside, false);
+    const { node } = this.#own;
+    const loss = await this.#findOwnLoss(state);
+    if (inside.head.isOpen && loss !== 'decisions') return this.#recordLateLoss(state, loss);
+    const isConfirming = await this.#isIntact(state);
+    await writeReport(inside, { node, history: this.#historyFor(inside) ?? null, isConfirming });
+    const { reports, isComplete } = await this.#readReports(inside);
+    if (isComplete && reports.every((each) => each.isConfirming)) return this.#open(inside, true);
+    this.#hasLost = (await reportedLosses(state)).some((each) => each !== 'nothing');
+    await closeGate(inside);
+    this.#arrived ??= performance.now();
+    return isComplete || performance.now() - this.#arrived >= REPORTS_MS ? undefined : { is: 'waiting' };
+  }
+
+  async #readReports(inside: InsideGate) {
+    const reports = await readReports(inside);
+    const reported = new Set(reports.filter(({ isCurrent }) => isCurrent).map(({ node }) => node));
+    return { reports, isComplete: (await readLiveNodes(inside)).every(({ id }) => reported.has(id)) };
+  }
+
+  /** The gate has opened without this node, which knows of more than the others did. */
+  async #recordLateLoss(state: StoredState, loss: Loss): Promise<Outcome> {
+    const { inside, journal } = state;
+    const { index, from } = inside.head.resumed ?? { index: journal.size, from: journal.lastTime };
+    const end = { index, from: Math.min(from, this.#own.history?.time ?? from) };
+    if (loss === 'events') await this.#noteGap(state, end, false);
+    if (loss === 'nothing') return { is: 'waiting' };
+    await acceptLostCommits(inside);
+    return this.#open(inside, false);
+  }
+
+  async #decide(inside: InsideGate, newest: Archive<Point> | undefined): Promise<Outcome> {
+    const found = await this.#read(inside);
+    // Another node may have opened the gate meanwhile.
+    if (found === undefined || inside.head.isOpen) return { is: 'waiting' };
+    const { reports, isComplete } = await this.#readReports(inside);
+    await inside.query('SAVEPOINT compared');
+    const hold = async (held: Omit<Hold, 'isNode'>, isOfRepository = false): Promise<Outcome> => {
+      await inside.query('ROLLBACK TO compared');
+      await (isOfRepository ? holdForRepository : closeGate)(inside);
+      return { is: 'held', hold: { ...held, isNode: true } };
+    };
+    const roll = await rollPartsFor(this.#parts, found, newest);
+    const ahead = roll && (await this.#catchUp(roll));
+    if (ahead !== undefined && 'reason' in ahead) return hold(ahead, true);
+    if (roll === undefined && reports.some(({ node }) => node === REPOSITORY_REPORT))
+      return hold({
+        reason: 'A node has found this database behind its backup repository, which this node cannot read.',
+      });
+
+    const state = (ahead && (await this.#read(inside))) || found;
+    const losses = await reportedLosses(state);
+    const end = ahead?.end ?? { index: state.journal.size, from: state.journal.lastTime };
+    const forward = roll && ahead && { repository: roll.path, point: roll.newest.hash };
+    const isUnasked = this.#parts.repository !== undefined && roll === undefined;
+    if (losses.includes('decisions')) return hold({ reason: lostDecisions(end, isUnasked), forward });
+    const hasLost = ahead !== undefined || losses.some((loss) => loss !== 'nothing');
+    // A node that has not reported may have answered calls in the lost time.
+    const isGap = ahead !== undefined || losses.includes('events') || (hasLost && !isComplete);
+    if (roll && ahead) {
+      const claimed = await claimRepository(roll).catch(repositoryProblem);
+      if (typeof claimed !== 'string')
+        return hold({ reason: `The repository cannot be claimed: ${claimed.problem}.` }, true);
+      await breakHistory(inside, emptiedTables(this.#parts.tables), claimed);
+    }
+    if (isGap) await this.#noteGap(state, end, ahead !== undefined);
+    if (hasLost) await acceptLostCommits(inside);
+    await inside.query('UPDATE lockholm.head SET resumed = $1', [JSON.stringify(end)]);
+    return this.#open(inside, ahead === undefined && !isGap && (await this.#isIntact(state)));
+  }
+
+  /** Applies the points that the database lacks. Returns undefined if there are none, and a hold if they must not be applied. */
+  async #catchUp(parts: RollParts): Promise<{ end: JournalEnd } | Omit<Hold, 'isNode'> | undefined> {
+    const { newest, path } = parts;
+    const behind = behindText(path, newest.summary);
+    try {
+      const missed = await findMissed(parts);
+      if (missed.points.length === 0) return undefined;
+      // A copy of the database has the seal too, and its deletions must never reach the original.
+      const { wasServing, nodes } = this.#own;
+      if (wasServing && missed.points.every(({ summary }) => nodes.includes(summary.writer ?? '')))
+        return { end: await applyPoints(parts, missed) };
+      const reason = `${behind} No running node can tell whether its database was put back, or is a copy.`;
+      return { reason, forward: { repository: path, point: newest.hash } };
+    } catch (error) {
+      const { problem } = repositoryProblem(error);
+      return { reason: `${behind} It cannot be rolled forward: ${problem}. A restore would lose the least.` };
+    }
+  }
+
+  async #noteGap({ inside, gaps }: StoredState, end: JournalEnd, isRolledForward: boolean): Promise<void> {
+    const { gap: pending } = inside.head;
+    const gap = {
+      number: (gaps.at(-1)?.number ?? 0) + 1,
+      index: Math.min(end.index, pending?.index ?? end.index),
+      from: Math.min(end.from, pending?.from ?? end.from),
+      to: this.#parts.clock.now(),
+      isRolledForward: isRolledForward || pending?.isRolledForward === true,
+    };
+    await inside.query('UPDATE lockholm.head SET gap = $1', [JSON.stringify(gap)]);
+  }
+
+  async #open(inside: InsideGate, isIntact: boolean): Promise<Outcome> {
+    return { is: 'open', head: await countOpening(inside), isIntact };
+  }
+}
+
+/** Returns undefined unless the point is one of this server's own, and the server is no drill. The backup reports the rest. */
+export async function rollPartsFor(
+  { repository, tables }: ReconcilerParts,
+  { inside, source, parts, journal, restore }: StoredState,
+  newest: Archive<Point> | undefined,
+): Promise<RollParts | undefined> {
+  if (repository === undefined || newest === undefined || restore?.promoted === 'no') return undefined;
+  const authentic = await openAuthentic<Point>(repository.files, newest.name, source).catch(
+    (error: unknown) => void repositoryProblem(error),
+  );
+  if (authentic?.hash !== newest.hash || newest.summary.timeline !== (restore?.id ?? '')) return undefined;
+  return {
+    inside,
+    repository: repository.files,
+    path: repository.path,
+    newest,
+    source,
+    tables,
+    log: parts,
+    journal,
+  };
+}
+
+/** Rethrows an error of the database, its journal or an engine. Any other is the repository's, which the next attempt asks again. */
+function repositoryProblem(error: unknown): { readonly problem: string } {
+  if (error instanceof CodedError) throw error;
+  return { problem: messageOf(error) };
+}
+
+/** Closes the gate of a database that is behind its repository. */
+export async function holdForRepository(database: Queryable): Promise<void> {
+  await writeReport(database, { node: REPOSITORY_REPORT, history: null, isConfirming: false });
+  await closeGate(database);
+}
+
+/** Makes every node check the database before it writes again, and returns the head. */
+export async function countOpening(inside: InsideGate): Promise<GateHead> {
+  await inside.query('DELETE FROM lockholm.report');
+  await inside.query('UPDATE lockholm.head SET opening = opening + 1');
+  return readGateHead(inside);
+}
+
+/** Afterwards no node or host misses a commit that it has seen before. */
+export const acceptLostCommits = (inside: InsideGate) =>
+  inside.query('UPDATE lockholm.head SET accepted = accepted + 1');
+
+const lostDecisions = ({ from }: JournalEnd, isUnasked: boolean): string =>
+  `The database has lost changes to keys or rights that were made after ${isoTime(from)}, as in a failover to an ` +
+  'asynchronous standby. Revoked rights and disabled keys would work again. ' +
+  (isUnasked
+    ? 'The backup repository may have them, but cannot be read: repair that, and the server continues.'
+    : 'No backup repository has them. If the former primary still does, go back to it.');

@@ -1,0 +1,52 @@
+/** The one way out when a server's data has gone back in time, or contradicts its journal: docs/operate/recover.md. */
+import type { Command } from 'commander';
+import { addBucketOptions, addSealOptions, type BackupSettings } from './backup/bucket.ts';
+import { type RequestOptions, withRequestOptions } from './custodians/request.ts';
+import { Failure } from './failure.ts';
+import { print, printJson, printNotice } from './output.ts';
+import { findHoldStep } from './recover/holds.ts';
+import { findSteps, type Step } from './recover/steps.ts';
+
+interface Options extends RequestOptions {
+  readonly data: string;
+  readonly json?: boolean;
+  readonly yes?: boolean;
+  readonly keep?: boolean;
+  readonly newLog?: boolean;
+}
+
+export function registerRecover(program: Command, settings: BackupSettings): void {
+  const command = program
+    .command('recover')
+    .description('say what a server has lost or refuses, and bring it back into service')
+    .option('--yes', 'do what is shown; without this, nothing is changed')
+    .option('--keep', 'on nodes, keep the database as it is, and accept that later changes are lost')
+    .option('--new-log', 'accept the journal as it is, although the server finds nothing wrong with it');
+  withRequestOptions(command)
+    .option('--data <folder>', 'data folder of the server (LOCKHOLM_DATA; default: ./data)')
+    .option('--json', 'print JSON');
+  addSealOptions(addBucketOptions(command, settings), settings).action(
+    async (options: Options, self: Command) => {
+      const { data, json, yes, keep = false, newLog = false } = options;
+      const shown: Step[] = [];
+      const show = (step: Step): void => {
+        shown.push(step);
+        (json || options.request ? printNotice : print)(`${step.finding}\n${step.remedy}\n`);
+      };
+      const stop = () => new Failure('Nothing has changed. To continue, repeat this command with --yes.');
+      const hold = await findHoldStep(data, keep, self, settings);
+      if (hold !== undefined) {
+        show(hold);
+        if (!yes) throw stop();
+        if (!(await hold.run(options))) return;
+      }
+      const steps = await findSteps(data, newLog);
+      for (const step of steps) show(step);
+      if (steps.length > 0 && !yes && options.request === undefined) throw stop();
+      // Each request is approved and run separately.
+      for (const step of steps) if (!(await step.run(options))) return;
+      if (json) printJson({ Recovered: shown.map(({ finding }) => finding) });
+      else if (shown.length === 0) print('There is nothing to recover.');
+    },
+  );
+}

@@ -1,0 +1,136 @@
+/** Brings a held server to a state that its custodians can approve. Until they do, it touches nothing outside its data. */
+import { randomUUID } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { mkdir, rename, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import type { Command } from 'commander';
+import type { Choice, Hold } from '../../backup/recover/hold.ts';
+import { isReplacing, readyPath, recoveringPath } from '../../backup/recover/replace-data.ts';
+import { bucketRepository } from '../../backup/repository/bucket.ts';
+import { printable } from '../../core/printable.ts';
+import { isBucketUrl } from '../../platform/bucket/settings.ts';
+import { choicePath, replacedPath, storePath } from '../../platform/files/data-files.ts';
+import { openDataFolder } from '../../platform/files/data-folder.ts';
+import { replaceFileDurably, syncFolder } from '../../platform/files/durable-file.ts';
+import { type BackupSettings, openCipher, openClient } from '../backup/bucket.ts';
+import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../failure.ts';
+import { askServer, OperatorFailure } from '../operator-client.ts';
+import { printNotice } from '../output.ts';
+import { progressLine, readableSize } from '../progress.ts';
+import type { Step } from './steps.ts';
+
+const POLL_MS = 250;
+/** The server has stopped if it has not answered for this long. A start that imports a journal is silent too. */
+const SILENT_MS = 600_000;
+const KEEP =
+  'This keeps the database as it is, begins a new log, and suspends all accounts until they are reviewed.';
+const FORWARD =
+  'This rolls it forward to the newest point of the repository. If it is a copy, stop it instead.';
+
+/** Returns the hold of a server, or whether it is `serving` or `silent`. */
+const askForHold = (data: string): Promise<Hold | 'serving' | 'silent'> =>
+  askServer(data, 'DescribeRecovery', {}).then(
+    (answer) => (answer === undefined ? 'silent' : 'serving'),
+    (error: unknown) => (error instanceof OperatorFailure && error.hold) || Promise.reject(error),
+  );
+
+/** Returns undefined if the server is not held, and the operator does not ask to keep a database. */
+export async function findHoldStep(
+  data: string,
+  keeps: boolean,
+  command: Command,
+  settings: BackupSettings,
+): Promise<Step | undefined> {
+  if (keeps && existsSync(storePath(data)))
+    throw new Failure(
+      '--keep is for nodes. To keep the state of a single server, start it with a new repository.',
+      EXIT_USAGE,
+    );
+  const hold = await askForHold(data);
+  if (hold === 'silent' && keeps) return keepAtNextStart(data);
+  if (typeof hold === 'string') return undefined;
+  const { reason: finding, forward, isNode } = hold;
+  if (keeps)
+    return { finding, remedy: KEEP, run: () => choose(data, 'keep').then(() => waitForServer(data)) };
+  if (forward === undefined)
+    throw new Failure(
+      `${finding}\nTo keep the database as it is instead: lockholm recover --keep\nSee docs/operate/recover.md.`,
+    );
+  const prepare = () =>
+    isNode ? choose(data, 'forward') : restoreBeside(data, hold, forward, command, settings);
+  return { finding, remedy: FORWARD, run: () => prepare().then(() => waitForServer(data)) };
+}
+
+/** This is for a deliberate point-in-time recovery, which no node may be able to notice. */
+const keepAtNextStart = (data: string): Step => ({
+  finding: `No node runs on ${data}.`,
+  remedy: KEEP,
+  async run() {
+    await openDataFolder(data);
+    await choose(data, 'keep');
+    printNotice('Start a node on this folder before any other, and then run lockholm recover again.');
+    return false;
+  },
+});
+
+const choose = (data: string, way: Choice['way']): Promise<void> =>
+  replaceFileDurably(choicePath(data), `${JSON.stringify({ id: randomUUID(), way })}\n`, 0o600);
+
+async function restoreBeside(
+  data: string,
+  { hasBucket }: Hold,
+  { repository: backup, point }: NonNullable<Hold['forward']>,
+  command: Command,
+  settings: BackupSettings,
+): Promise<void> {
+  if (isReplacing(data)) return;
+  if (existsSync(replacedPath(data)))
+    throw new Failure(`${replacedPath(data)} is left from an earlier recovery. Erase it, or move it away.`);
+  const client = isBucketUrl(backup) ? openClient(backup, command, settings) : undefined;
+  const repository = client && bucketRepository(client, await openCipher(command, settings));
+  // These load the services, which the other commands do not need.
+  const { restoreBackup } = await import('../../backup/restore/restore.ts');
+  const { allTables: tables } = await import('../../operator/subsystems.ts');
+  const folder = recoveringPath(data);
+  await rm(folder, { recursive: true, force: true });
+  await mkdir(folder, { mode: 0o700 });
+  const [line, restored] = [progressLine(), join(folder, 'restored')];
+  try {
+    const { pendingRestore, losses } = await restoreBackup({
+      ...{ backup, repository, tables, data: restored, isRecovery: true },
+      keepsBucketOf: hasBucket ? data : undefined,
+      progress: (bytes) => line.show(`${readableSize(bytes)} read`),
+    }).finally(() => line.end());
+    for (const loss of losses) printNotice(`LOST: ${printable(loss)}`);
+    if (losses.length > 0) process.exitCode = EXIT_INCOMPLETE;
+    // The server has authenticated that point.
+    if (pendingRestore.newestPoint !== point)
+      throw new Failure(
+        'The repository is damaged, or has changed since the server was held. If the original still runs, this is a copy: ' +
+          'stop it. Otherwise restart the server, and try again. Nothing was changed.',
+      );
+    await rename(restored, readyPath(data));
+  } catch (error) {
+    await rm(folder, { recursive: true, force: true });
+    throw error;
+  }
+  await syncFolder(data);
+  printNotice(`The earlier data moves to ${replacedPath(data)}. Erase it once you need nothing from it.`);
+}
+
+/** Resolves with true when the server answers again. */
+async function waitForServer(data: string): Promise<true> {
+  for (let heard = performance.now(); performance.now() - heard < SILENT_MS; await delay(POLL_MS)) {
+    const isPending = existsSync(choicePath(data)) || isReplacing(data);
+    const hold = await askForHold(data).catch(() => 'silent' as const);
+    if (hold === 'serving') return true;
+    if (hold === 'silent') continue;
+    if (!isPending && hold.failure !== undefined)
+      throw new Failure(`The server is still held: ${hold.failure}.`);
+    heard = performance.now();
+  }
+  throw new Failure(
+    'The server does not answer. Read its log, start it if it has stopped, and run this command again.',
+  );
+}

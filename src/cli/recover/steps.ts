@@ -1,0 +1,100 @@
+/** What `lockholm recover` can do on a running server. Each step is an operation that needs the custodians. */
+import { type RequestOptions, writeRequest } from '../custodians/request.ts';
+import { callOperator, OperatorFailure } from '../operator-client.ts';
+import { printNotice, quoteForShell } from '../output.ts';
+
+export interface Step {
+  /** Sentences that say what was lost or is refused, and what `run` does about it. */
+  readonly finding: string;
+  readonly remedy: string;
+  /** Returns false if the step has yet to take effect, as after a request was written. */
+  run(options: RequestOptions): Promise<boolean>;
+}
+
+const LOG_PROBLEMS: readonly string[] = ['CheckpointFailing', 'WitnessDisagrees', 'TilesLost'];
+
+/** Returns the steps that are due, in order. With `wantsNewLog` that includes a new log. */
+export async function findSteps(data: string, wantsNewLog: boolean): Promise<readonly Step[]> {
+  const rows = await callOperator(data, 'CheckRows', {});
+  const accept = rows.Count > 0 || rows.Incomplete ? [acceptRows(data, rows)] : [];
+  const problems = await findLogProblems(data);
+  const newLog = problems.length > 0 || wantsNewLog ? [beginNewLog(data, problems)] : [];
+  const { Pending } = await callOperator(data, 'DescribeRecovery', {});
+  // An acceptance may need cosignatures, and so a new log first. But the log's id is a row of the table `setting`.
+  const isIdRefused = rows.Rows.some(({ Table }) => Table === 'setting');
+  return [
+    ...(isIdRefused ? [...accept, ...newLog] : [...newLog, ...accept]),
+    ...(Pending ? [promote(data, Pending)] : []),
+  ];
+}
+
+/** The status names only what the last attempt to sign has found. */
+async function findLogProblems(data: string): Promise<readonly string[]> {
+  await callOperator(data, 'CreateCheckpoint', {}).catch((error: unknown) => {
+    if (!(error instanceof OperatorFailure)) throw error;
+  });
+  const { Problems } = await callOperator(data, 'GetStatus', {});
+  return Problems.filter(({ Kind }) => LOG_PROBLEMS.includes(Kind)).map(
+    ({ Summary, Detail }) => `${Summary} (${Detail})`,
+  );
+}
+
+const promote = (
+  data: string,
+  { RestoredTo, UpToDate }: { RestoredTo: string; UpToDate: boolean },
+): Step => ({
+  finding: `The server has the state of ${RestoredTo}. All accounts are suspended.`,
+  remedy: UpToDate
+    ? 'This makes it the real server, stops any other that writes to its repository, and resumes all accounts.'
+    : 'This accepts that later changes are lost, including revocations. Each account must then be resumed.',
+  async run(options) {
+    if (await writeRequest(data, 'PromoteServer', { UpToDate }, options)) return false;
+    const { SuspendedAccounts } = await callOperator(data, 'PromoteServer', { UpToDate });
+    printNotice(
+      SuspendedAccounts.length === 0 ? 'All accounts are resumed.' : 'Review and resume each account:',
+    );
+    for (const id of SuspendedAccounts)
+      printNotice(`  lockholm account resume ${id} --data ${quoteForShell(data)}`);
+    printNotice(NEW_LOG);
+    return true;
+  },
+});
+
+const acceptRows = (
+  data: string,
+  { Count, Incomplete, Digest }: { Count: number; Incomplete: boolean; Digest: string },
+): Step => ({
+  finding:
+    `Rows that contradict the journal: ${Count}${Incomplete ? ', and perhaps others' : ''}. ` +
+    `"lockholm rows check" lists them under the digest ${Digest}.`,
+  remedy: 'This uses them as they are, which may undo revocations. It is better to put the right rows back.',
+  async run(options) {
+    if (await writeRequest(data, 'AcceptRows', { Digest }, options)) return false;
+    const accepted = await callOperator(data, 'AcceptRows', { Digest });
+    printNotice(
+      `Rows accepted: ${accepted.Count}. Restart the server, or every node. Then repeat the changes that were undone.`,
+    );
+    return true;
+  },
+});
+
+const NEW_LOG =
+  'A new log has begun. Give its key to the witnesses: lockholm audit checkpoint\n' +
+  'If HSMs or volumes are on other machines, restart their hosts and all nodes, as after a restore.';
+
+const beginNewLog = (data: string, problems: readonly string[]): Step => ({
+  finding: problems.join('\n') || 'The server finds nothing wrong with its log.',
+  remedy:
+    'This ends the log, and begins a new one from the journal as it is. Tenants’ checks and custody reports will warn of it, ' +
+    'and open requests for approval become void. Run lockholm audit verify first, and keep a copy of the data as evidence.',
+  async run(options) {
+    if (await writeRequest(data, 'BeginNewLog', {}, options)) return false;
+    await callOperator(data, 'BeginNewLog', {});
+    printNotice(NEW_LOG);
+    printNotice('Tell the tenants why: their checks fail until they run them with --accept-loss.');
+    printNotice(
+      'If the data was put back, revoked access works again, so have them repeat their revocations.',
+    );
+    return true;
+  },
+});

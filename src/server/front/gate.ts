@@ -1,0 +1,166 @@
+/**
+ * Takes a node through the gate of its database: at its start, and whenever the gate closes later.
+ *
+ * A running node checks in place, so a plain restart of PostgreSQL interrupts nothing. If the database has lost anything
+ * that the node saw, every cache and follower may be wrong. The front then ends, and its supervisor starts another.
+ */
+import { setTimeout as delay } from 'node:timers/promises';
+import { BackupError } from '../../backup/errors.ts';
+import { carryOut } from '../../backup/recover/choose.ts';
+import { readChoice } from '../../backup/recover/hold.ts';
+import { countOpening, Reconciler, type ReconcilerParts } from '../../backup/recover/reconciler.ts';
+import { accessThrough, repositoryProcess } from '../../backup/repository/access.ts';
+import { readPendingRestore } from '../../backup/restore/pending-restore.ts';
+import { awaitsRestore } from '../../backup/restore/target-store.ts';
+import { repositoryBucket } from '../../backup/start.ts';
+import { messageOf } from '../../core/errors.ts';
+import { isOutage } from '../../core/outage.ts';
+import { repeatSerially } from '../../core/repeat.ts';
+import type { Engine } from '../../engine/protocol/messages.ts';
+import { recordGap } from '../../log/history/gaps.ts';
+import { NodeHistory } from '../../log/history/node-history.ts';
+import { isAlive } from '../../platform/database/nodes.ts';
+import { enterGate, type GateHead } from '../../platform/database/postgres/gate.ts';
+import type { PostgresStore } from '../../platform/database/postgres/store.ts';
+import type { CallSeal } from '../../seal/state.ts';
+import type { StartContext } from '../../settings/start-context.ts';
+import { heldFront } from './held.ts';
+import type { JoinedFront } from './node.ts';
+import { waitForRestore } from './postgres.ts';
+import type { StoreAndJournal } from './store-and-journal.ts';
+
+type GateFront = StartContext &
+  Pick<StoreAndJournal, 'tables' | 'node' | 'historyFile'> & {
+    readonly seal: CallSeal;
+    readonly engine: Engine;
+  };
+
+const POLL_MS = 100;
+const HELD_POLL_MS = 1000;
+const ADVANCE_MS = 1000;
+
+/** The parts are closed with `closing`. Neither the database nor the repository is reached before their first use. */
+async function openParts(
+  front: GateFront,
+  postgres: PostgresStore,
+  closing: AsyncDisposableStack,
+): Promise<ReconcilerParts> {
+  const { settings, seal } = front;
+  // The statements of a running node wait for this check.
+  const database = postgres.database.onGated
+    ? closing.adopt(postgres.gate.connect(), (open) => open.close())
+    : postgres.database;
+  if (settings.backup === null) return { ...front, postgres, database, repository: undefined };
+  const place = { path: settings.backup, bucket: await repositoryBucket(settings, seal) };
+  const child = closing.adopt(repositoryProcess(place), (open) => open.kill());
+  const files = accessThrough(child, new AbortController().signal);
+  return { ...front, postgres, database, repository: { path: place.path, files } };
+}
+
+/** Resolves with the head when the gate is open. Until then the node waits, or is held. */
+export async function passGate(
+  front: GateFront,
+  postgres: PostgresStore,
+  wasServing: boolean,
+): Promise<GateHead> {
+  const { settings, log, node, historyFile } = front;
+  await using closing = new AsyncDisposableStack();
+  const parts = await openParts(front, postgres, closing);
+  const { history, nodes = [] } = historyFile.content;
+  const reconciler = new Reconciler(parts, { node, history, nodes, wasServing });
+  let failure: string | undefined;
+  for (let held = closing.use(heldFront(settings, log)); ; ) {
+    const choice = await readChoice(settings.data);
+    if (choice !== undefined) {
+      failure = undefined;
+      held.forgetFailure();
+      await carryOut(choice, settings.data, parts).catch((error: unknown) => {
+        if (!(error instanceof BackupError) || !held.isShown) throw error;
+        failure = error.message;
+      });
+    }
+    if (await awaitsRestore(settings.data, parts.database)) {
+      await held[Symbol.asyncDispose]();
+      await waitForRestore(postgres, settings, log);
+      held = closing.use(heldFront(settings, log));
+    }
+    // A restore has accepted whatever was lost.
+    const outcome = (await readPendingRestore(settings.data))
+      ? ({ is: 'open', head: await enterGate(parts.database, countOpening) } as const)
+      : await reconciler.attempt();
+    if (outcome.is === 'open') {
+      postgres.gate.pass(outcome.head);
+      // Until the node keeps its history, it cannot check in place.
+      postgres.database.onGated = () => restart(log, 'the database has restarted while this node started');
+      return outcome.head;
+    }
+    if (outcome.is === 'held') await held.show({ ...outcome.hold, failure });
+    await delay(outcome.is === 'held' ? HELD_POLL_MS : POLL_MS);
+  }
+}
+
+/** Records the gap that the gate has left, if any. From then on the node keeps its history, and checks in place. */
+export async function watchGate(
+  front: Omit<JoinedFront, 'history'>,
+  postgres: PostgresStore,
+  { gap }: GateHead,
+) {
+  const { log, closing, rows, events, clock, joined, historyFile: file, node } = front;
+  const { journal } = front.audit;
+  if (gap !== null) {
+    log.warn('the database has lost events', { ...gap });
+    await recordGap(gap, postgres.database, rows, events);
+  }
+  const liveNodes = () => {
+    const { nodes = [], time = 0 } = joined?.election.roster ?? {};
+    return nodes.filter(({ value }) => isAlive(value, time)).map(({ id }) => id);
+  };
+  const parts = { file, postgres, journal, rowLog: front.freshRows.log, rows, clock, liveNodes };
+  const history = await NodeHistory.begin({ ...parts, backedUp: front.backedUp });
+
+  async function check(): Promise<string | undefined> {
+    await using opened = new AsyncDisposableStack();
+    const own = { node, wasServing: true, nodes: [...(file.content.nodes ?? []), ...liveNodes()] };
+    const reaching = await openParts(front, postgres, opened);
+    const isContinuedBy = journal.isContinuedBy.bind(journal);
+    const reconciler = new Reconciler(reaching, {
+      ...own,
+      history: history.current,
+      isContinuedBy,
+    });
+    for (; ; await delay(POLL_MS)) {
+      const outcome = await reconciler.attempt();
+      if (outcome.is === 'held') return outcome.hold.reason;
+      if (outcome.is === 'waiting') continue;
+      if (!outcome.isIntact) return 'the database has lost commits';
+      postgres.gate.pass(outcome.head);
+      return undefined;
+    }
+  }
+  postgres.database.onGated = async () => {
+    const reason = await check().catch((error: unknown) => (isOutage(error) ? undefined : messageOf(error)));
+    if (reason === undefined) return;
+    await history.save();
+    await restart(log, reason);
+  };
+
+  const stopping = new AbortController();
+  const report = (error: Error) =>
+    isOutage(error) || log.warn('the history of this node was not updated', { error });
+  const advancing = repeatSerially({ tickMs: ADVANCE_MS, report }, stopping.signal, async () => {
+    await history.advance();
+    // This waits for the repository, which must not delay the next round.
+    history.decide().catch(() => undefined);
+  });
+  closing.defer(async () => {
+    stopping.abort();
+    await advancing;
+    await history.save();
+  });
+  return history;
+}
+
+async function restart(log: StartContext['log'], reason: string): Promise<never> {
+  log.warn('the front restarts', { reason });
+  process.exit(1);
+}

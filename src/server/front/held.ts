@@ -1,0 +1,50 @@
+/** A held front serves no client and writes nothing. It tells probes and commands why, until `lockholm recover` acts. */
+import { once } from 'node:events';
+import { setTimeout as delay } from 'node:timers/promises';
+import type { RolledBackError } from '../../backup/errors.ts';
+import { HELD, type Hold } from '../../backup/recover/hold.ts';
+import { isReplacing } from '../../backup/recover/replace-data.ts';
+import type { Log } from '../../core/log.ts';
+import { placeOperatorSocket } from '../../operator/socket.ts';
+import type { Settings } from '../../settings/settings.ts';
+import { answerProbes, httpServer } from '../probes.ts';
+
+const POLL_MS = 250;
+
+/** Until it is disposed, the front reports the hold that was last given to `show`. */
+export function heldFront({ data, adminListen }: Settings, log: Log) {
+  const closing = new AsyncDisposableStack();
+  let current: Hold | undefined;
+  const message = () => `The server is held. ${current?.reason} Run: lockholm recover`;
+  return {
+    get isShown(): boolean {
+      return current !== undefined;
+    },
+    forgetFailure(): void {
+      current &&= { ...current, failure: undefined };
+    },
+    async show(hold: Hold): Promise<void> {
+      const before = current;
+      current = hold;
+      if (hold.reason !== before?.reason) log.error('the server is held', { reason: message() });
+      if (before !== undefined) return;
+      // Probes are not authenticated, so they get no details.
+      if (adminListen !== null)
+        closing.defer(await answerProbes(adminListen, 'Held', 'run lockholm recover'));
+      const operator = closing.adopt(
+        httpServer(() => [503, { code: HELD, message: message(), hold: current }]),
+        (server) => void server.close().closeAllConnections(),
+      );
+      closing.defer(await placeOperatorSocket(data, (path) => once(operator.listen({ path }), 'listening')));
+    },
+    [Symbol.asyncDispose]: () => closing.disposeAsync(),
+  };
+}
+
+/** Holds a single server that is behind its repository. Resolves when the data that replaces its own is ready. */
+export async function holdSingleServer(error: RolledBackError, settings: Settings, log: Log): Promise<void> {
+  await using held = heldFront(settings, log);
+  const forward = { repository: settings.backup ?? '', point: error.newestPoint };
+  await held.show({ reason: error.message, isNode: false, forward, hasBucket: settings.objects !== null });
+  while (!isReplacing(settings.data)) await delay(POLL_MS);
+}

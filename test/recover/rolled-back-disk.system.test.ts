@@ -1,0 +1,83 @@
+/** A single server whose whole disk was put back, as by the snapshot of a virtual machine. */
+import assert from 'node:assert/strict';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { cp } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { readyPath, recoveringPath, replaceData } from '../../src/backup/recover/replace-data.ts';
+import { initRepository } from '../../src/backup/repository/folder.ts';
+import { Client } from '../../tools/cluster/client.ts';
+import { filesIn } from '../backup/site.ts';
+import { lockholm } from '../support/command-line.ts';
+import { createRootKey } from '../support/nodes.ts';
+import { startProcess } from '../support/server.ts';
+import { startHeld } from './held.ts';
+import { Ledger } from './site.ts';
+
+const folder = mkdtempSync(join(tmpdir(), 'lockholm-rolled-back-'));
+after(() => rmSync(folder, { recursive: true }));
+
+test('it is held, and one command rolls it forward', async () => {
+  await using started = new AsyncDisposableStack();
+  const [data, snapshot, repository] = [
+    join(folder, 'data'),
+    join(folder, 'snapshot'),
+    join(folder, 'repository'),
+  ];
+  const args = ['--backup', repository];
+  await initRepository(repository, 'repo');
+  const start = async () =>
+    started.adopt(await startProcess({ data, args }), async (open) => void (await open.stop()));
+  const first = await start();
+  const credentials = await createRootKey(data);
+  await first.stop();
+  await cp(data, snapshot, { recursive: true });
+  const second = await start();
+  const [ledger, before] = [new Ledger(), new Client(second.endpoint, credentials, 1)];
+  for (const _ of [1, 2]) await ledger.round(before.kms);
+  const object = { Bucket: 'files', Key: 'later' };
+  await before.s3.createBucket(object);
+  await before.s3.putObject({ ...object, Body: 'content' });
+  await second.stop();
+  rmSync(data, { recursive: true });
+  renameSync(snapshot, data);
+
+  const files = await filesIn(repository);
+  const held = started.adopt(await startHeld(data, args), (open) => open.stop());
+  assert.deepEqual(await filesIn(repository), files);
+  const { code, stdout, stderr } = await lockholm(['recover', '--yes', '--data', data]);
+  assert.equal(code, 0, stderr);
+  assert.match(stdout, /behind its backup repository/);
+  const { kms, s3 } = new Client(await held.endpoint, credentials, 1);
+  await ledger.assertKept(kms);
+  assert.equal(await (await s3.getObject(object)).Body?.transformToString(), 'content');
+  assert.match((await lockholm(['status', '--data', data])).stdout, /ReplacedDataKept/);
+});
+
+test('the exchange of the data continues wherever a kill has ended it', async () => {
+  const moving = (data: string) => join(recoveringPath(data), 'moving');
+  const stages = [
+    (data: string) => [
+      [data, 'node'],
+      [join(data, 'replaced'), 'lockholm.db'],
+      [readyPath(data), 'node', 'lockholm.db'],
+    ],
+    (data: string) => [
+      [data, 'node'],
+      [join(data, 'replaced'), 'node', 'lockholm.db'],
+      [moving(data), 'lockholm.db'],
+    ],
+  ];
+  for (const [i, stage] of stages.entries()) {
+    const data = join(folder, `stage-${i}`);
+    for (const [place = '', ...names] of [[data, 'seal'], ...stage(data)]) {
+      mkdirSync(place, { recursive: true });
+      for (const name of names) writeFileSync(join(place, name), '');
+    }
+    await replaceData(data);
+    assert.deepEqual(readdirSync(data).sort(), ['lockholm.db', 'node', 'replaced', 'seal']);
+    assert.deepEqual(readdirSync(join(data, 'replaced')).sort(), ['lockholm.db', 'node']);
+    assert(!existsSync(recoveringPath(data)));
+  }
+});
