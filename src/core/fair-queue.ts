@@ -1,5 +1,6 @@
 /** Parties take turns wherever they wait for something that they share: docs/decisions/taking-turns.md. */
 import type { MaybePromise } from './maybe-promise.ts';
+import { accountOfParty } from './party.ts';
 
 /** Holds the waiting items of each party in order of arrival, and serves the parties in turn. */
 export class RoundRobin<Item, Party = string> {
@@ -36,7 +37,7 @@ export class RoundRobin<Item, Party = string> {
 }
 
 export interface PartyLimits {
-  /** The slots that one party may hold. Set it if a party can make its tasks last. Default: all. */
+  /** The slots that the parties of one account may hold together. Set it if they can make their tasks last. Default: all. */
   readonly slots?: number;
   /** A party with this many running or waiting tasks gets the error of `refusal` for the next one. */
   readonly open?: { readonly max: number; refusal(): Error };
@@ -46,6 +47,7 @@ export interface PartyLimits {
 export class FairQueue {
   readonly #perParty: PartyLimits;
   readonly #waiting = new RoundRobin<() => void>();
+  /** The slots that each account holds. */
   readonly #running = new Map<string, number>();
   #free: number;
 
@@ -79,19 +81,20 @@ export class FairQueue {
   }
 
   #runningOf(party: string): number {
-    return this.#running.get(party) ?? 0;
+    return this.#running.get(accountOfParty(party)) ?? 0;
   }
 
   readonly #isReady = (party: string): boolean =>
     this.#runningOf(party) < (this.#perParty.slots ?? Number.POSITIVE_INFINITY);
 
   #occupy(party: string): () => void {
+    const account = accountOfParty(party);
     this.#free -= 1;
-    this.#running.set(party, this.#runningOf(party) + 1);
+    this.#running.set(account, this.#runningOf(party) + 1);
     return () => {
       this.#free += 1;
-      this.#running.set(party, this.#runningOf(party) - 1);
-      if (this.#runningOf(party) === 0) this.#running.delete(party);
+      this.#running.set(account, this.#runningOf(party) - 1);
+      if (this.#runningOf(party) === 0) this.#running.delete(account);
       this.#waiting.take(this.#isReady)?.();
     };
   }

@@ -14,3 +14,6 @@ export const currentParty = (): string => current.getStore() ?? SERVER;
 
 /** Runs `work`, and everything that it starts, for a party. */
 export const asParty = <T>(party: string, work: () => T): T => current.run(party, work);
+
+/** An account's anonymous callers and web identities are parties of their own, named `<account> (<kind>)`. */
+export const accountOfParty = (party: string): string => party.split(' ', 1)[0] ?? party;

@@ -44,6 +44,9 @@ test('a party whose tasks never end leaves slots to the others, and is refused o
     'b',
     'c',
   ]);
+  const anonymous = queue.enter('a (Anonymous)');
+  assert.ok(anonymous instanceof Promise, 'the account gets no further slot as another party');
+  void anonymous.then((leave) => leave());
   assert.equal(begun, 2);
   stalled.resolve();
   await Promise.all([...all, Promise.all(all).then(stall)]);

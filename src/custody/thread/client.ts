@@ -20,12 +20,17 @@ import {
   type FrontSources,
   type Operations,
   type Outcome,
+  type Part,
+  type Question,
+  readingsOf,
   type ThreadOptions,
   type ToThread,
 } from './messages.ts';
 
 /** The thread ends, and frees its memory, after this long without a question. */
 const IDLE_MS = 15 * 60_000;
+/** A message is copied without yielding, so a long list is sent in parts. */
+const ITEMS_PER_MESSAGE = 100;
 
 interface Running extends Pick<ThreadOptions, 'signal'> {
   readonly worker: Worker;
@@ -98,11 +103,8 @@ export class CustodyThread {
     void running.worker.terminate();
   }
 
-  #send(
-    to: Worker | MessagePort,
-    message: Omit<Extract<ToThread, { is: 'question' }>, 'now'> | Outcome,
-  ): void {
-    to.postMessage({ ...message, now: this.#sources.all.now() } satisfies ToThread, []);
+  #send(to: Worker | MessagePort, message: Question | Outcome | Part): void {
+    to.postMessage({ ...message, readings: readingsOf(this.#sources) } satisfies ToThread, []);
   }
 
   async #serve({ is, id, name, args }: FrontCall, { worker, blockingPort, signal }: Running): Promise<void> {
@@ -110,8 +112,8 @@ export class CustodyThread {
     try {
       // A blocked thread answers no party, so it does not wait for the turn of one.
       if (is === 'call') await yieldIfDue();
-      const value = await Reflect.apply(this.#calls[name], undefined, args);
-      if (is === 'call') await yieldIfDue();
+      let value: unknown = await Reflect.apply(this.#calls[name], undefined, args);
+      if (is === 'call' && Array.isArray(value)) value = await this.#sendParts(worker, id, [...value]);
       this.#send(to, { is: 'outcome', id, value });
     } catch (error) {
       this.#errors.set(String(id), error);
@@ -121,6 +123,16 @@ export class CustodyThread {
     if (is === 'call') return;
     Atomics.store(signal, 0, 1);
     Atomics.notify(signal, 0);
+  }
+
+  /** Returns the items that are left for the outcome. */
+  async #sendParts(to: Worker, id: number, all: readonly unknown[]): Promise<readonly unknown[]> {
+    for (let at = 0; ; at += ITEMS_PER_MESSAGE) {
+      await yieldIfDue();
+      const items = all.slice(at, at + ITEMS_PER_MESSAGE);
+      if (at + items.length === all.length) return items;
+      this.#send(to, { is: 'part', id, items });
+    }
   }
 
   #settle({ id, value, failure }: Outcome): void {

@@ -100,6 +100,21 @@ export interface FrontCall {
   readonly args: readonly unknown[];
 }
 
-/** Each message carries the reading of the front's clock, which is the only one that the thread uses. */
-export type ToThread = (Question | Outcome) & { readonly now: number };
+/** The first items of a long list. The outcome of the call has the rest. */
+export interface Part {
+  readonly is: 'part';
+  readonly id: number;
+  readonly items: readonly unknown[];
+}
+
+/** Returns the small facts that the report reads often. Each message to the thread has their present values. */
+export const readingsOf = ({ all }: FrontSources) => ({
+  now: all.now(),
+  sessionKeysSince: all.sessionKeysSince(),
+  isDevFolder: all.isDevFolder(),
+  checksNoSignatures: all.checksNoSignatures(),
+});
+export type Readings = ReturnType<typeof readingsOf>;
+
+export type ToThread = (Question | Outcome | Part) & { readonly readings: Readings };
 export type FromThread = FrontCall | Outcome;

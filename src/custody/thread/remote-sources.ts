@@ -6,11 +6,11 @@ import type { ScanOptions } from '../../platform/database/contract.ts';
 import type { ReadTable, Rows, Stored } from '../../platform/database/rows-contract.ts';
 import { Clusters } from '../collect/clusters.ts';
 import type { ServerSources } from '../tenant/sources.ts';
-import type { Calls, FrontSources, ThreadOptions } from './messages.ts';
+import type { Calls, FrontSources, Readings, ThreadOptions } from './messages.ts';
 
 export interface FrontCalls {
-  /** Returns the front's time when it sent its last message. */
-  now(): number;
+  /** The result returns the value that the front sent with its last message. */
+  reading<N extends keyof Readings>(name: N): () => Readings[N];
   later<N extends keyof Calls>(
     name: N,
   ): (...args: Parameters<Calls[N]>) => Promise<Awaited<ReturnType<Calls[N]>>>;
@@ -18,14 +18,12 @@ export interface FrontCalls {
   blocking<N extends keyof Calls>(name: N): (...args: Parameters<Calls[N]>) => ReturnType<Calls[N]>;
 }
 
-/** The front copies the rows of one reply without yielding. */
-const ROWS_PER_REPLY = 100;
-
 export function remoteSources(
   front: FrontCalls,
   { isNode, otherMachine, moreMachines }: ThreadOptions,
 ): ServerSources {
-  const { now, later, blocking } = front;
+  const { reading, later, blocking } = front;
+  const now = reading('now');
   const rows = remoteRows(front);
   const clusters: FrontSources['clusters'] = {
     ...{ rows, now, otherMachine, moreMachines },
@@ -43,10 +41,10 @@ export function remoteSources(
     get declared() {
       return blocking('declared')();
     },
-    sessionKeysSince: blocking('sessionKeysSince'),
-    isDevFolder: blocking('isDevFolder'),
+    sessionKeysSince: reading('sessionKeysSince'),
+    isDevFolder: reading('isDevFolder'),
     isBucketKeyOpen: blocking('isBucketKeyOpen'),
-    checksNoSignatures: blocking('checksNoSignatures'),
+    checksNoSignatures: reading('checksNoSignatures'),
     machine: later('machine'),
     declarations: later('declarations'),
     declarationsEntries: later('declarationsEntries'),
@@ -87,20 +85,8 @@ function remoteRows({ later }: FrontCalls): Rows {
     return row && (known.getOrCreate(`${name} ${id} ${row.mac}`, () => row) as Stored<T>);
   }
 
-  async function scan<T>(
-    { name }: ReadTable<T>,
-    prefix: string,
-    options: ScanOptions,
-  ): Promise<readonly Stored<T>[]> {
-    const found: Stored<unknown>[] = [];
-    for (let range = options; ; ) {
-      const limit = Math.min(options.limit - found.length, ROWS_PER_REPLY);
-      const page = await later('scan')(name, prefix, { ...range, limit });
-      const after = page[limit - 1]?.id;
-      if (found.push(...page) >= options.limit || after === undefined) return found as Stored<T>[];
-      range = { ...options, after };
-    }
-  }
+  const scan = <T>({ name }: ReadTable<T>, prefix: string, options: ScanOptions) =>
+    later('scan')(name, prefix, options) as Promise<readonly Stored<T>[]>;
 
   return { get, scan, peek: () => undefined, getTogether: refuse, count: refuse, commit: refuse };
 }

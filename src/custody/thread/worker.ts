@@ -15,6 +15,7 @@ import type {
   Operations,
   Outcome,
   Question,
+  Readings,
   ThreadOptions,
   ToThread,
 } from './messages.ts';
@@ -22,11 +23,12 @@ import { type FrontCalls, remoteSources } from './remote-sources.ts';
 
 const port = assertDefined(parentPort ?? undefined, 'port');
 const options = workerData as ThreadOptions;
-const calls = new PendingCalls<Outcome>();
+/** Each call has the items of its result that have arrived in parts. */
+const calls = new PendingCalls<Outcome, unknown[]>();
 const send = (message: FromThread): void => port.postMessage(message);
 /** The failure in the front that each error stands for. */
 const frontFailures = new WeakMap<object, Failure>();
-let now = 0;
+let readings: Readings;
 
 function valueIn({ value, failure }: Outcome): never {
   if (failure?.of !== 'front') return value as never;
@@ -36,11 +38,11 @@ function valueIn({ value, failure }: Outcome): never {
 }
 
 const front: FrontCalls = {
-  now: () => now,
+  reading: (name) => () => readings[name],
   later:
     (name) =>
     (...args) =>
-      calls.start((id) => send({ is: 'call', id, party: currentParty(), name, args })).then(valueIn),
+      calls.start((id) => send({ is: 'call', id, party: currentParty(), name, args }), []).then(valueIn),
   blocking:
     (name) =>
     (...args) => {
@@ -76,7 +78,13 @@ function failureOf(error: unknown): Failure {
 }
 
 port.on('message', (message: ToThread) => {
-  now = message.now;
+  readings = message.readings;
   if (message.is === 'question') void asParty(message.party, () => answer(message));
-  else calls.take(message.id)?.resolve(message);
+  else if (message.is === 'part') calls.detailsOf(message.id)?.push(...message.items);
+  else {
+    const call = calls.take(message.id);
+    call?.resolve(
+      call.details.length === 0 ? message : { ...message, value: call.details.concat(message.value) },
+    );
+  }
 });

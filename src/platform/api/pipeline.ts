@@ -81,7 +81,7 @@ const UNWRITABLE = 'the journal cannot be written';
 
 interface Arrival {
   readonly request: Request;
-  readonly authenticated: (party: string) => void;
+  readonly authenticated: (account: string) => void;
   readonly answer: (reply: Reply) => void;
 }
 
@@ -127,7 +127,7 @@ export class Pipeline {
   }
 
   /** Handles a request, and never throws. Calls `authenticated` if the sender is verified, then `answer` once. */
-  serve(request: Request, authenticated: (party: string) => void, answer: (reply: Reply) => void): void {
+  serve(request: Request, authenticated: (account: string) => void, answer: (reply: Reply) => void): void {
     this.#turn.add({ request, authenticated, answer });
   }
 
@@ -174,7 +174,7 @@ export class Pipeline {
     const call = this.#callOf(request, sender);
     const party = sender.caller.type === 'Operator' ? 'operator' : partyOf(call);
     // An anonymous client's connection stays unauthenticated, so it can still be evicted.
-    if (sender.caller.type !== 'Anonymous') authenticated(party);
+    if (sender.caller.type !== 'Anonymous') authenticated(call.account);
     void asParty(party, async () => {
       const source = new ExternalSource(request, call, this.#memory);
       let reply: Reply;

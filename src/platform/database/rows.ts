@@ -60,7 +60,10 @@ class AuthenticatedRows implements FrontRows {
   readonly #authenticator: RowAuthenticator;
   readonly #tables = new Map<TableName, RowTable>();
   readonly #limits: CacheLimits;
-  readonly #scans = new FairQueue(SCANS_AT_ONCE, { slots: SCANS_AT_ONCE / 2 });
+  /** The slots of the store. A scan does not hold one while it waits for the event loop. */
+  readonly #reading = new FairQueue(SCANS_AT_ONCE, { slots: SCANS_AT_ONCE / 2 });
+  /** It bounds the rows of each account that are in memory and not decoded yet. */
+  readonly #scanning = new FairQueue(Number.POSITIVE_INFINITY, { slots: SCANS_AT_ONCE / 2 });
   readonly #listeners = new FeedListeners();
   readonly watch = this.#listeners.watch;
   /** The arguments of `invalidate` that the listeners have yet to get. */
@@ -100,9 +103,9 @@ class AuthenticatedRows implements FrontRows {
 
   /** Does not cache what it reads: a long listing would evict the rows in use. */
   scan<T>({ name: table }: Table<T>, prefix: string, options: ScanOptions): Promise<readonly Stored<T>[]> {
-    return this.#inTurn(async () => {
+    return inTurn(this.#scanning, async () => {
       const cache = this.#table(table);
-      const rows = await this.#store.scan(table, prefix, options);
+      const rows = await inTurn(this.#reading, () => this.#store.scan(table, prefix, options));
       const cached = rows.map((row) => {
         const found = cache.peek(row.id);
         return found?.version === row.version && found.mac === macText(row) ? found : undefined;
@@ -118,13 +121,7 @@ class AuthenticatedRows implements FrontRows {
   }
 
   count({ name: table }: Table<object>, prefix: string): Promise<number> {
-    return this.#inTurn(() => this.#store.count(table, prefix));
-  }
-
-  /** The server's own scans do not queue, because a scan that holds a slot may be waiting for them. */
-  #inTurn<T>(scan: () => Promise<T>): Promise<T> {
-    const party = currentParty();
-    return party === SERVER ? scan() : this.#scans.run(party, scan);
+    return inTurn(this.#reading, () => this.#store.count(table, prefix));
   }
 
   async commit(change: RowsChange): Promise<void> {
@@ -219,6 +216,12 @@ class AuthenticatedRows implements FrontRows {
     if (table === 'domain') throw new RangeError(`table ${table} has no authenticated rows`);
     return this.#tables.getOrInsert(table, new RowTable(this.#limits));
   }
+}
+
+/** The server's own scans do not queue, because a scan that holds a slot may be waiting for them. */
+function inTurn<T>(queue: FairQueue, scan: () => Promise<T>): Promise<T> {
+  const party = currentParty();
+  return party === SERVER ? scan() : queue.run(party, scan);
 }
 
 function stateOf({

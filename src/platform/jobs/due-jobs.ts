@@ -5,22 +5,27 @@
  */
 import { RoundRobin } from '../../core/fair-queue.ts';
 import type { Rows, Stored } from '../database/rows-contract.ts';
-import { scanPages } from '../database/scan-all.ts';
-import { dueTimeOf, type JobRecord, jobTable, kindPrefix } from './job-record.ts';
+import { dueTimeOf, idBefore, type JobRecord, jobTable, kindPrefix } from './job-record.ts';
 
 type Job = Stored<JobRecord>;
 
-const PAGE = 32;
+const FIRST_PAGE = 32;
+const PAGE = 500;
 /** A lane keeps at most this many jobs in memory. */
 const LANE_JOBS = 1000;
 /** A long backlog is read again only after some polls, so that it costs this many rows for each poll. */
 const ROWS_PER_POLL = 256;
+/** The polls in between read the newest jobs. A job is committed a little later than it is due, so these reads overlap. */
+const OVERLAP_MS = 2000;
 
-/** Yields the jobs of a kind that are due at `now`, earliest first. */
-export async function* jobsDueAt(rows: Rows, kind: string, now: number): AsyncGenerator<Job> {
-  for await (const job of scanPages((page) => rows.scan(jobTable, kindPrefix(kind), page), PAGE)) {
-    if (dueTimeOf(job.id) > now) return;
-    yield job;
+/** Yields the jobs of a kind that became due from `since` to `now`, earliest first. */
+export async function* jobsDueAt(rows: Rows, kind: string, now: number, since = 0): AsyncGenerator<Job> {
+  for (let range = { after: idBefore(kind, since), limit: FIRST_PAGE }; ; ) {
+    const page = await rows.scan(jobTable, kindPrefix(kind), range);
+    yield* page.filter(({ id }) => dueTimeOf(id) <= now);
+    const after = page[range.limit - 1]?.id;
+    if (after === undefined || dueTimeOf(after) > now) return;
+    range = { after, limit: PAGE };
   }
 }
 
@@ -30,6 +35,7 @@ export class DueJobs {
   /** The jobs in the lanes, by row id, as they were last read. Undefined stands for one that was not found again. */
   readonly #jobs = new Map<string, Job | undefined>();
   #pollsToSkip = 0;
+  #readAt = 0;
 
   constructor(rows: Rows) {
     this.#rows = rows;
@@ -37,15 +43,17 @@ export class DueJobs {
 
   /** Call it at each poll. It reads the due jobs of these kinds, and keeps those that are `wanted`. */
   async refresh(kinds: readonly string[], now: number, isWanted: (job: Job) => boolean): Promise<void> {
-    if (this.#lanes.size > 0 && this.#pollsToSkip-- > 0) return;
-    for (const id of this.#jobs.keys()) this.#jobs.set(id, undefined);
+    const readsAll = this.#lanes.size === 0 || this.#pollsToSkip-- <= 0;
+    const since = readsAll ? 0 : Math.max(0, Math.floor(this.#readAt - OVERLAP_MS));
+    if (readsAll) for (const id of this.#jobs.keys()) this.#jobs.set(id, undefined);
     let count = 0;
     for (const kind of kinds)
-      for await (const job of jobsDueAt(this.#rows, kind, now)) {
+      for await (const job of jobsDueAt(this.#rows, kind, now, since)) {
         count += 1;
         if (isWanted(job)) this.#add(job);
       }
-    this.#pollsToSkip = Math.floor(count / ROWS_PER_POLL);
+    this.#readAt = now;
+    if (readsAll) this.#pollsToSkip = Math.floor(count / ROWS_PER_POLL);
   }
 
   /** Removes the first job of the next lane that can start. The row may have changed since it was read. */

@@ -58,11 +58,14 @@ export function schedule({ id, kind, due, payload }: JobRequest): RowsChange {
 export function putJob(at: number, value: JobRecord): RowsChange {
   if (!KIND.test(value.kind))
     throw new RangeError('a job kind must be lower-case letters, digits and hyphens');
-  return jobTable.insert(`${kindPrefix(value.kind)}${sortable(at)}/${value.id}/${randomUUID()}`, value);
+  return jobTable.insert(`${idBefore(value.kind, at)}/${value.id}/${randomUUID()}`, value);
 }
 
 /** Returns the prefix for scanning the jobs of one kind, earliest first. */
 export const kindPrefix = (kind: string): string => `${kind}/`;
+
+/** Returns an id that sorts before the jobs of a kind that are due at `at` or later, and after all earlier ones. */
+export const idBefore = (kind: string, at: number): string => `${kindPrefix(kind)}${sortable(at)}`;
 
 /** Extracts the due time from a row id, in milliseconds since the epoch. */
 export const dueTimeOf = (rowId: string): number => {

@@ -13,7 +13,7 @@ export type AdmissionLimits = Pick<
 
 /** Half of all connections is reserved for clients that have authenticated. */
 const UNAUTHENTICATED_SHARE = 0.5;
-/** Further connections of one party are closed after each response. */
+/** Further connections of one account are closed after each response. */
 const PARTY_SHARE = 0.75;
 
 /** Enforces the total and per-address connection limits. If `connections` is 0, it admits every connection. */
@@ -57,8 +57,8 @@ export class Admission {
   }
 
   /** Marks a connection whose client has sent a request with a valid signature. */
-  authenticate(socket: Socket, party: string): void {
-    this.#limit?.authenticate(this.#underTls.get(socket) ?? socket, party);
+  authenticate(socket: Socket, account: string): void {
+    this.#limit?.authenticate(this.#underTls.get(socket) ?? socket, account);
   }
 
   /** Whether the connection is kept open for another request. */

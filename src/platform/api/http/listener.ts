@@ -317,7 +317,7 @@ export class HttpListener {
   #dispatch(request: Request, socket: Socket, write: (reply: Reply) => void): void {
     const { log, pipeline } = this.#options;
     const { head, protocol, requestId, route } = request;
-    const authenticated = (party: string): void => this.#admission.authenticate(socket, party);
+    const authenticated = (account: string): void => this.#admission.authenticate(socket, account);
     const answer = (reply: Reply): void => {
       const counted = releaseWhenSent(reply, socket);
       try {

@@ -1,7 +1,7 @@
 import { operation } from '../ec2.ts';
 import { findSnapshot, rowId, snapshotResource } from '../resources.ts';
 import { snapshotOf } from '../responses.ts';
-import { absent, listPage, scanAfter, tagFilters, timeText } from '../rules/listing.ts';
+import { absent, BATCH, listPage, scanAfter, tagFilters, timeText } from '../rules/listing.ts';
 import { onRegion } from '../rules/targets.ts';
 import { type SnapshotRecord, shareTable, snapshotTable } from '../tables.ts';
 
@@ -13,14 +13,17 @@ export const describeSnapshots = operation('DescribeSnapshots', {
   readOnly: true,
   async run(input, call, _found, { rows }) {
     const get = async (id: string) => snapshotResource.require(await findSnapshot(rows, call, id), id).value;
-    const scan = async (after: string) => {
+    const scan = async (after: string): Promise<readonly SnapshotRecord[]> => {
       const shares = await scanAfter(rows, shareTable, call, after);
       const shared = await Array.fromAsync(shares, ({ id }) =>
         findSnapshot(rows, call, id.slice(rowId(call, '').length)),
       );
-      return [...(await scanAfter(rows, snapshotTable, call, after)), ...shared].flatMap(
-        (row) => row?.value ?? [],
-      );
+      // A shared snapshot may be gone by now. An own one must not take its place if unread shares come before it.
+      const end = shares[BATCH - 1]?.id.slice(rowId(call, '').length);
+      const found = [...(await scanAfter(rows, snapshotTable, call, after)), ...shared]
+        .flatMap((row) => row?.value ?? [])
+        .filter(({ id }) => end === undefined || id <= end);
+      return found.length > 0 || end === undefined ? found : scan(end);
     };
     const isOwner = accountMatcher(call.account, input.OwnerIds);
     const isRestorer = accountMatcher(call.account, input.RestorableByUserIds);

@@ -13,7 +13,7 @@ import { type VolumeRecord, volumeTable } from '../tables.ts';
 /** A call looks at this many rows at most, so a page can be empty although more follow. */
 export const MAX_ROWS = 1000;
 /** Rows are read this many at a time, because one with many tags has tens of kilobytes. */
-const BATCH = 32;
+export const BATCH = 32;
 const MAX_FILTER_VALUES = 200;
 
 type Value = string | number | boolean | undefined;
@@ -59,7 +59,7 @@ export function compileFilters<Item>(
 interface Source<Row> {
   /** The ids that the request names. `get` throws if one does not exist. */
   readonly named?: { readonly ids: readonly string[] | undefined; get(id: string): Promise<Row> };
-  /** Returns the rows after an id, in any order: at least the first BATCH. */
+  /** Returns the rows after an id, in any order, without a gap among the first BATCH. It is empty only at the end. */
   scan(after: string): Promise<readonly Row[]>;
 }
 

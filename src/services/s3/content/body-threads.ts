@@ -19,7 +19,7 @@ import { FileSink } from './file-bytes.ts';
 /** A body reaches its thread through a ring of slots in shared memory. */
 const SLOTS = 4;
 const SLOT_SIZE = 256 * 1024;
-/** A thread is sent this many full slots at a time, and one party half of them. The others wait for their turn. */
+/** A thread is sent this many full slots at a time, and one account half of them. The others wait for their turn. */
 const WRITES_AT_ONCE = 16 * SLOTS;
 /** Each thread takes several MiB of memory. */
 const THREADS_MAX = 8;
@@ -181,7 +181,7 @@ class ThreadBodyWriter implements BodyWriter {
   }
 
   async digests(): Promise<BodyDigests> {
-    void this.#flush();
+    this.#flush();
     const { digests } = await this.#thread.call({ do: 'digests', id: this.#id });
     return digests as BodyDigests;
   }
@@ -218,31 +218,28 @@ class ThreadBodyWriter implements BodyWriter {
     let left = rest;
     do {
       const leave = await this.#thread.writes.enter(currentParty());
-      this.#flush().then(leave, leave);
+      this.#flush(leave);
       await this.#slots[this.#slot];
       left = left.subarray(this.#copy(left));
     } while (this.#size === SLOT_SIZE);
   }
 
   /** Sends the current slot to the thread and advances. The caller MUST await the next slot before filling it. */
-  #flush(): Promise<unknown> {
-    if (this.#size === 0) return Promise.resolve();
-    const written = this.#send({
-      do: 'write',
-      start: this.#slot * SLOT_SIZE,
-      size: this.#size,
-      id: this.#id,
-    });
-    this.#slots[this.#slot] = written;
+  #flush(onReply = (): void => undefined): void {
+    if (this.#size === 0) {
+      onReply();
+      return;
+    }
+    const request = { do: 'write', start: this.#slot * SLOT_SIZE, size: this.#size, id: this.#id } as const;
+    this.#slots[this.#slot] = this.#send(request, onReply);
     this.#slot = (this.#slot + 1) % SLOTS;
     this.#size = 0;
-    return written;
   }
 
   /** If the request fails, the caller that awaits the reply gets the error, and so does every later call. */
-  #send(request: BodyRequest): Promise<BodyReply> {
+  #send(request: BodyRequest, onReply = (): void => undefined): Promise<BodyReply> {
     const reply = this.#thread.call(request);
-    reply.catch(() => undefined);
+    reply.then(onReply, onReply);
     const sink = this.#sink;
     if (sink === undefined) return reply;
     const relayed = this.#relayed.then(async () => {
