@@ -197,7 +197,7 @@ export async function bindBackup(front: BackupStart) {
     path,
     continuous,
     lone,
-    loneFolder: () => live.current.loneSnapshots,
+    loneBounds: () => live.current,
     suspension,
     live,
     handOver,

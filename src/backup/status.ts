@@ -8,7 +8,7 @@ import type { Suspension } from './restore/suspension.ts';
 import type { HandOver } from './stop/hand-over.ts';
 import { capturedTimes, oldestVolumeCapture } from './volumes/captures.ts';
 import type { Backup } from './write/backup.ts';
-import type { LoneSnapshots } from './write/lone-snapshots.ts';
+import type { LoneSnapshots, TargetBounds } from './write/lone-snapshots.ts';
 
 /** What the operator's operations on backups use. */
 export interface BackupParts {
@@ -17,9 +17,8 @@ export interface BackupParts {
   readonly path: string | null;
   readonly continuous: Backup | undefined;
   readonly lone: LoneSnapshots;
-  /** Returns the setting `lone-snapshots`. */
-  readonly loneFolder: () => string | null;
   readonly handOver: HandOver;
+  readonly loneBounds: () => TargetBounds;
   readonly suspension: Suspension;
   /** Starts what a drill must not do. */
   readonly goLive: () => Promise<void>;

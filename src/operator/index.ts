@@ -59,8 +59,8 @@ const operatorOperations = ({
   reviewAction(parts),
   putRules(custodians),
   approveSettings(custodians),
-  ...custodyOperations(custody.api),
-  listAccess(custody.whoCan),
+  ...custodyOperations(custody.api, rows),
+  listAccess(custody.whoCan, rows),
 ];
 
 declare module '../platform/service/operator/api.ts' {

@@ -20,7 +20,7 @@ import { DataFolderError, openDataFolder } from '../platform/files/data-folder.t
 import { withDiskSpace } from '../platform/files/disk-space.ts';
 import { lockholmVersion } from '../platform/files/version.ts';
 import { createSeal } from '../seal/supervisor/create.ts';
-import { recordSealOwner, requireUnusedSeal } from '../seal/supervisor/owner.ts';
+import { recordSealUser, requireUnusedSeal } from '../seal/supervisor/owner.ts';
 import { ServerSeal } from '../seal/supervisor/server-seal.ts';
 import { backupBucket } from '../settings/backup.ts';
 import { remoteHsmHosts } from '../settings/hsm-hosts.ts';
@@ -92,7 +92,7 @@ export async function serve(
     ready: Promise.withResolvers<Addresses>(),
   }));
   const ready = Promise.all(nodes.map((node) => node.ready.promise)).then(([first]) => {
-    if (!settings.dev) recordSealOwner(settings.seal, data);
+    if (!settings.dev) recordSealUser(settings.seal, data);
     return assertDefined(first, 'node');
   });
   let refusal: string | undefined;

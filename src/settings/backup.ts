@@ -87,7 +87,7 @@ export const backupRows: readonly SettingRow[] = [
   }),
   row('loneSnapshots', {
     takes: '<folder>',
-    description: 'the folder below which `lockholm backup create` may write; it must not contain the seal',
+    description: 'the folder below which `lockholm backup create` may write',
     default: '',
     defaultText: 'none',
     parse: optionalPath,

@@ -10,7 +10,7 @@ import { listDisks } from '../../src/services/ec2/index.ts';
 import { presharedKeyOf } from '../../src/services/ec2/key-holders.ts';
 import { until } from '../backup/site.ts';
 import { OTHER } from '../ebs/site.ts';
-import { element, policyOf } from '../support/any-service.ts';
+import { credentialsIn, element, policyOf } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
 import { blockOf, putInput } from '../support/ebs.ts';
 import { NbdClient } from '../support/nbd-client.ts';
@@ -145,6 +145,19 @@ test('the right to attach does not open a volume that is attached, and the comma
     assert.equal(code, 1);
     assert.match(stderr, action === 'lockholm:*' ? /lockholm:GetVolumeConnection/ : /ec2:AttachVolume/);
   }
+});
+
+test('a user gets no further keys under names that it chooses', async () => {
+  const VolumeId = await site.newVolume();
+  await ec2('AttachVolume', attachment(VolumeId));
+  const Policy = policyOf({ Effect: 'Allow', Action: '*', Resource: '*' });
+  const { text } = await site.call('sts:GetFederationToken', { Name: 'backup', Policy });
+  const reply = await site.call(
+    'lockholm:GetVolumeConnection',
+    { VolumeId },
+    { credentials: credentialsIn(text) },
+  );
+  assert.match(reply.text, /A federated user cannot/);
 });
 
 test('a revoked key stays ended after a restart, and other holders keep theirs', async () => {

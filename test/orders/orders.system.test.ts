@@ -144,6 +144,8 @@ test('before approval, nothing tells a prefix with objects from one without', as
       .replaceAll(/\d{4}-\d\d-\d\dT[\d:.]{12}Z/g, '');
   };
   assert.equal(await shown('hidden/m'), await shown('hidden/x'));
+  for (const Subject of ['s3://mail/hidden/merger.txt', 'mail/hidden/x', 'arn:aws:s3:::mail/hidden/x'])
+    await assert.rejects(callUnchecked(data, 'ReportCustody', { Subject }), /only a tenant can ask/);
 });
 
 test('an item that was replaced or deleted after the order was opened yields a statement', async () => {

@@ -14,6 +14,7 @@ import { createSealFile, loadSeal, openByFile } from '../../src/engine/seal/file
 import type { Status } from '../../src/operator/operations/get-status.ts';
 import type { Row } from '../../src/platform/database/contract.ts';
 import { decodeState } from '../../src/seal/domain-keys/state-row.ts';
+import { recordSealUser, usersNotePath } from '../../src/seal/supervisor/owner.ts';
 import { startSite, until } from '../backup/site.ts';
 import { credentialsIn, succeeded } from '../support/any-service.ts';
 import { HsmUser } from '../support/cloudhsm.ts';
@@ -157,6 +158,7 @@ test('a restore refuses the seal of another server, and a new server refuses the
   createSealFile(path('foreign'));
   const restore = ['backup', 'restore', path('repo'), '--data', path('typo'), '--seal', path('foreign')];
   assert.match((await lockholm(restore)).stderr, /does not open the point .* generation 2 of the seal/);
+  await site.use('data', 'repo', { keepsSealNote: true });
   const serve = ['serve', '--data', path('typo'), '--listen', '127.0.0.1:0', '--seal'];
   copyFileSync(path('seal'), path('later/seal'));
   for (const seal of ['seal', 'later/seal']) {
@@ -165,6 +167,17 @@ test('a restore refuses the seal of another server, and a new server refuses the
     assert.match(stderr, /has no data, but the seal .* belongs to a server/);
   }
   assert.ok(!existsSync(path('typo')));
+});
+
+test('a lone snapshot takes no name of the seal or of the repository', async () => {
+  await assert.rejects(site.operator('CreateBackup', { Path: path('seal.generation-2') }), /beside the seal/);
+  await assert.rejects(site.operator('CreateBackup', { Path: path('repo/next') }), /is in the backup/);
+});
+
+test('a rotation is refused while another data folder needs the same file', async () => {
+  recordSealUser(path('seal'), path('later'));
+  await assert.rejects(site.operator('RotateSeal'), /later uses the same seal/);
+  rmSync(usersNotePath(path('seal')));
 });
 
 test('twenty kills during rotations lose nothing', async () => {

@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { REFUSAL_MESSAGE } from '../../src/platform/audit/fresh-rows/fresh-rows.ts';
-import { ownerNotePath } from '../../src/seal/supervisor/owner.ts';
+import { usersNotePath } from '../../src/seal/supervisor/owner.ts';
 import { lockholmMain, programEnvironment } from './environment.ts';
 import { NODES_DATABASE } from './one-server.ts';
 
@@ -41,6 +41,8 @@ export interface ServerOptions {
   readonly refusesRows?: boolean;
   /** The start does not wait for the server to be healthy. */
   readonly isUnready?: boolean;
+  /** Otherwise the note of which folders use the file of `--seal` is removed. */
+  readonly keepsSealNote?: true;
 }
 
 /** Servers that run side by side would compete for the console's default port. */
@@ -78,9 +80,10 @@ export async function startProcess(
   const data = options.data ?? join(folder, 'data');
   const listen = options.listen ?? '127.0.0.1:0';
   const args = [...(options.args ?? []), ...objectFlags(data, options.args)];
-  // Many tests give one seal to several new servers, which needs the step that the refusal names.
-  if (args.includes('--seal'))
-    rmSync(ownerNotePath(args[args.lastIndexOf('--seal') + 1] ?? ''), { force: true });
+  // Many tests give one seal to several servers, and keep their folders.
+  const seal = args.includes('--seal') && !options.keepsSealNote && args[args.lastIndexOf('--seal') + 1];
+  const removeSealNote = () => seal && rmSync(usersNotePath(seal), { force: true });
+  removeSealNote();
   const child = spawn(
     process.execPath,
     [options.program ?? lockholmMain, 'serve', '--data', data, '--listen', listen, ...args],
@@ -100,6 +103,7 @@ export async function startProcess(
   };
   try {
     const endpoint = await endpointOf(child);
+    removeSealNote();
     // A client that uses HTTPS needs the certificate of the authority.
     if (endpoint.startsWith('http:') && !options.refusesRows && !options.isUnready)
       await healthy(endpoint, child);

@@ -8,7 +8,7 @@ import type { BackupParts } from '../status.ts';
 const path = { type: 'string', min: 1, max: 4096 } as const;
 
 /** Begins a lone snapshot, which is written in the background. DescribeBackup returns its progress. */
-export const createBackup = ({ lone, loneFolder }: BackupParts) =>
+export const createBackup = ({ lone, loneBounds }: BackupParts) =>
   operatorOperation({
     name: 'CreateBackup',
     input: structure({
@@ -20,7 +20,7 @@ export const createBackup = ({ lone, loneFolder }: BackupParts) =>
     audit: ['Path'],
     async run({ Path }, call) {
       const record = await lone
-        .begin(Path, loneFolder(), (made) => {
+        .begin(Path, loneBounds(), (made) => {
           call.record.responseElements = { backupId: made.id, path: made.path };
           return call.commit(backupTable.insert(made.id, made));
         })

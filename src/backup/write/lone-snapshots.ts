@@ -1,5 +1,6 @@
 /** Writes lone snapshots, each a repository with one point, one at a time and in the background. */
 
+import { existsSync } from 'node:fs';
 import { realpath, rename, rm, stat } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { basename, dirname, isAbsolute, join, relative, sep } from 'node:path';
@@ -12,6 +13,7 @@ import { syncFolder } from '../../platform/files/durable-file.ts';
 import type { CallProcess } from '../../platform/processes/call-process.ts';
 import type { EventParts } from '../../platform/service/server-event.ts';
 import { commitWithEvent, encodeServerEvent } from '../../platform/service/server-event.ts';
+import type { Settings } from '../../settings/values.ts';
 import { BackupError } from '../errors.ts';
 import {
   type BackupRecord,
@@ -26,12 +28,16 @@ import { backupIdAt } from '../remove.ts';
 import { accessThrough, repositoryProcess } from '../repository/access.ts';
 import { initRepository } from '../repository/folder.ts';
 import { staleClusterText } from '../repository/point.ts';
+import { IDENTITY_FILE } from '../repository/repository.ts';
 import { capturedTimes } from '../volumes/captures.ts';
 import { PointWriter } from './point-writer.ts';
 import type { BackupSource } from './source.ts';
 
 /** A snapshot gets its name only when it is complete. */
 const partialPath = ({ path, id }: BackupRecord): string => `${path}.${id}.partial`;
+
+/** The settings that limit where a snapshot is written. */
+export type TargetBounds = Pick<Settings, 'loneSnapshots' | 'seal'>;
 
 export class LoneSnapshots {
   readonly #source: BackupSource;
@@ -57,12 +63,12 @@ export class LoneSnapshots {
   }
 
   /**
-   * Starts a snapshot at `path`, which must be below `allowed`, once `commit` has stored its record. Returns undefined
+   * Starts a snapshot at `path`, within `bounds`, once `commit` has stored its record. Returns undefined
    * while another is being written.
    */
   async begin(
     path: string,
-    allowed: string | null,
+    bounds: TargetBounds,
     commit: (record: BackupRecord) => Promise<void>,
   ): Promise<BackupRecord | undefined> {
     if (this.#isClaimed || this.#running) return undefined;
@@ -72,7 +78,7 @@ export class LoneSnapshots {
       const id = newBackupId(created);
       const record: BackupRecord = {
         id,
-        path: await backupTarget(path, id, this.#source.data, allowed),
+        path: await backupTarget(path, id, this.#source.data, bounds),
         created,
         status: 'Running',
         ...(this.#writer && { writer: this.#writer }),
@@ -198,7 +204,12 @@ export class LoneSnapshots {
  * backup's id. Rejects with BackupError `target`. The caller needs no approval, so it must not choose any place where
  * the server can write: a folder beside the seal, for example, could take a name that a rotation needs.
  */
-async function backupTarget(path: string, id: string, data: string, allowed: string | null): Promise<string> {
+async function backupTarget(
+  path: string,
+  id: string,
+  data: string,
+  { loneSnapshots: allowed, seal }: TargetBounds,
+): Promise<string> {
   if (allowed === null)
     throw refuse(
       'No folder is set for lone snapshots: name one in the setting lone-snapshots, and run lockholm reload',
@@ -215,7 +226,13 @@ async function backupTarget(path: string, id: string, data: string, allowed: str
     throw refuse(`${target} is in the data folder: choose a place outside, best on another disk`);
   if (!isWithin(await realpath(allowed).catch(() => allowed), parent))
     throw refuse(`${target} is not below ${allowed}, which the setting lone-snapshots names`);
-  return join(parent, basename(target));
+  const name = basename(target);
+  if (name.startsWith(basename(seal)) && parent === (await realpath(dirname(seal)).catch(() => undefined)))
+    throw refuse(`${target} is beside the seal, whose rotation may need that name: choose another place`);
+  for (let folder = parent; folder !== dirname(folder); folder = dirname(folder))
+    if (existsSync(join(folder, IDENTITY_FILE)))
+      throw refuse(`${target} is in the backup ${folder}: choose a place outside`);
+  return join(parent, name);
 }
 
 function isWithin(folder: string, path: string): boolean {

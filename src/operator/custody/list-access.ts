@@ -1,6 +1,8 @@
 import type { Reporter } from '../../custody/report/reporter.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { listOf, structure, text, type ValueOf } from '../../platform/service/operator/shapes.ts';
+import { refuseObjectSubject } from './object-subjects.ts';
 
 export type ListedAccess = ValueOf<typeof output>;
 
@@ -20,7 +22,7 @@ const subject = { type: 'string', min: 1, max: 2_048 } as const;
 const action = { type: 'string', pattern: '(kms|s3|ec2|ebs):[A-Za-z0-9]+' } as const;
 
 /** Lists who could perform an action, or give itself permission to, and the conditions that remain. */
-export const listAccess = (whoCan: Reporter['whoCan']) =>
+export const listAccess = (whoCan: Reporter['whoCan'], rows: Rows) =>
   operatorOperation({
     name: 'ListAccess',
     input: structure({ Action: action, Subject: subject }),
@@ -28,6 +30,8 @@ export const listAccess = (whoCan: Reporter['whoCan']) =>
     readOnly: true,
     audit: ['Action', 'Subject'],
     async run({ Action, Subject }, call) {
+      // An action of S3 is judged by the policies alone, whether or not the object exists.
+      if (!Action.startsWith('s3:')) await refuseObjectSubject(rows, Subject);
       const { arn, paths } = await whoCan(Action, Subject);
       call.record.resources.push(arn);
       const Access = Array.from(paths, ([Principal, steps]) => ({

@@ -1,8 +1,10 @@
 import type { StructureShape } from '../../core/shape.ts';
 import { operations } from '../../core/shapes/lockholm.ts';
 import type { SharedApi } from '../../custody/api.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
 import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
 import type { CustodyInput, CustodyOutput } from '../../services/lockholm/index.ts';
+import { refuseObjectSubject } from './object-subjects.ts';
 
 /** The model has the types of these operations. */
 type CustodyOperation = {
@@ -10,7 +12,7 @@ type CustodyOperation = {
 }[keyof SharedApi];
 
 /** Returns the custody operations of the service `lockholm` for the operator's socket, where they cover all accounts. */
-export const custodyOperations = (api: SharedApi) =>
+export const custodyOperations = (api: SharedApi, rows: Rows) =>
   Object.values(operations)
     .filter(({ name }) => name in api)
     .map(({ name, input, output }) =>
@@ -20,6 +22,9 @@ export const custodyOperations = (api: SharedApi) =>
         output: output as StructureShape,
         readOnly: true,
         audit: Object.keys(input.members),
-        run: async (given) => ({ ...(await api[name as keyof SharedApi](given as never)) }),
+        async run(given) {
+          await refuseObjectSubject(rows, given.Subject);
+          return { ...(await api[name as keyof SharedApi](given as never)) };
+        },
       }),
     ) as readonly OperatorOperation[] as readonly CustodyOperation[];

@@ -43,7 +43,7 @@ export function sealOperations({ seal, rows, joined: node, isRestoredCopy }: Sea
     const state = await seal({ call: 'describe' });
     const effects = await effectsOf(change, state);
     const slot = change.change === 'add' ? change.slot.Kind : change.change === 'remove' && change.id;
-    const removals = state.RemovedSlots.filter(({ Id }) => Id === slot).length;
+    const removals = state.RemovedSlots.filter(({ Id, Kind }) => Id === slot || Kind === slot).length;
     return {
       effects: node === undefined ? effects : [...effects, ONLY_WRITTEN],
       accounts: 'all',

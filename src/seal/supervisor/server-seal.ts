@@ -26,6 +26,7 @@ import { dropFormerRoot } from '../../engine/seal/host-secret.ts';
 import { ShareCollector } from '../../engine/seal/quorum.ts';
 import type { BackupKey, SealChange, SealReply, SealRequest, SealState, SlotState } from '../state.ts';
 import { changeSeal, closed, formerSlot, type OpenSeal, openByProgram } from './changes.ts';
+import { requireSoleUser } from './owner.ts';
 import type { SealSettings } from './program.ts';
 
 export const retiredPath = (path: string, generation: number): string => `${path}.generation-${generation}`;
@@ -184,7 +185,10 @@ export class ServerSeal {
       throw new SealError('refused', 'The seal is being rotated. Wait until that is complete.');
     this.#requireUnchanged();
     const { seal } = this.#loaded;
-    if (change.change === 'rotate' && this.#nextPath === undefined) this.#requireRetirable();
+    if (change.change === 'rotate' && this.#nextPath === undefined) {
+      requireSoleUser(this.#path, this.#data);
+      this.#requireRetirable();
+    }
     // A quorum that opened the seal at this start is proved too.
     const slots = seal.slots.map((slot) =>
       slot.kind === 'quorum' && slot.id === this.#openedBy?.Slot ? { ...slot, isProved: true } : slot,

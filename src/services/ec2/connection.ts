@@ -1,6 +1,6 @@
 /** GetVolumeConnection and RevokeVolumeConnection, which are operations of the `lockholm` service. */
 
-import { ServiceError } from '../../core/errors.ts';
+import { accessDenied, ServiceError } from '../../core/errors.ts';
 import type * as model from '../../core/shapes/lockholm.ts';
 import { principalArnOf } from '../../platform/auth/principal-of.ts';
 import type { Stored } from '../../platform/database/rows-contract.ts';
@@ -49,6 +49,9 @@ export const getVolumeConnection = operation('GetVolumeConnection', {
   async run(_input, call, found, { ec2 }) {
     const { id, attachment: before, dataKey } = found.value;
     if (before?.state !== 'attached') throw notAttached(id);
+    // A federated user chooses its own name, so its key could not be traced to the user behind it.
+    if (call.caller.type === 'FederatedUser')
+      throw accessDenied('A federated user cannot hold the key of a volume. Call as a user or a role.');
     if (dataKey) await requireRightToGrant(ec2, call.caller, dataKey);
     const holder = principalArnOf(call.caller);
     const number = keyNumberOf(before, holder) ?? before.keyHolders.length;

@@ -113,8 +113,10 @@ function comparable(payload: JWTPayload): WebIdentity['claims'] {
     if (values.length > 0) claims.set(key, values.map(String));
   };
   for (const [name, value] of Object.entries(payload)) {
-    if (typeof value !== 'object' || Array.isArray(value)) add(name, value);
-    else for (const [member, inner] of Object.entries(value ?? {})) add(`${name}/${member}`, inner);
+    // A null or an object gives its own name no value, but still takes that name.
+    add(name, value);
+    if (typeof value === 'object' && !Array.isArray(value))
+      for (const [member, inner] of Object.entries(value ?? {})) add(`${name}/${member}`, inner);
   }
   return claims.set('oaud', [payload.aud].flat().map(String));
 }
