@@ -1,4 +1,4 @@
-/** Three nodes, an object store, and PostgreSQL on a small disk. Each part can be made to fail. */
+/** Two nodes, an object store, and PostgreSQL on a small disk. Each part can be made to fail. */
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
@@ -16,20 +16,18 @@ import { processesOf } from '../support/processes.ts';
 import { startProcess, type TestServer } from '../support/server.ts';
 import { Link } from './link.ts';
 
-const NODE_OPTIONS = `--import ${import.meta.resolve('./clock-jump.ts')}`;
+const CLOCK_JUMP = import.meta.resolve('./clock-jump.ts');
 
-/** A node keeps its ports and its data folder when it restarts. */
-export class SiteNode {
-  readonly data: string;
+/** A server keeps its ports and its data folder when it restarts. */
+export class SiteServer {
+  data: string;
   readonly port: number;
-  readonly link: Link;
   readonly #args: readonly string[];
   #server: TestServer | undefined;
 
-  constructor(data: string, port: number, link: Link, args: readonly string[]) {
+  constructor(data: string, port: number, args: readonly string[]) {
     this.data = data;
     this.port = port;
-    this.link = link;
     this.#args = [...args, '--admin-listen', `127.0.0.1:${this.adminPort}`];
   }
 
@@ -43,13 +41,13 @@ export class SiteNode {
     return this.#server as TestServer;
   }
 
-  async start(args: readonly string[] = [], data = this.data): Promise<void> {
+  async start(args: readonly string[] = [], data = this.data, preload = CLOCK_JUMP): Promise<void> {
     const listen = `127.0.0.1:${this.port}`;
     this.#server = await startProcess({
       data,
       listen,
       args: [...this.#args, ...args],
-      env: { NODE_OPTIONS },
+      env: { NODE_OPTIONS: `--import ${preload}` },
     });
   }
 
@@ -69,6 +67,8 @@ export class SiteNode {
     );
   }
 }
+
+export type SiteNode = SiteServer & { readonly link: Link };
 
 export type Site = Awaited<ReturnType<typeof startSite>>;
 
@@ -90,10 +90,12 @@ export async function startSite(started: AsyncDisposableStack, diskSize: string)
   const [seal, objects, port] = [join(folder, 'seal'), store.newPrefix(), await reservePorts()];
   createSealFile(seal);
   const common = [STORE_SIZE, '--seal', seal, '--objects', objects.url, ...bucketFlags('objects', objects)];
-  const nodes = await Array.fromAsync([0, 1, 2], async (i) => {
+  const nodes = await Array.fromAsync([0, 1], async (i): Promise<SiteNode> => {
     const link = new Link(() => primary.port);
     const url = first.url.replace(`:${first.port}/`, `:${await link.listen()}/`);
-    return new SiteNode(join(folder, `node-${i}`), port + i, link, ['--store', url, ...common]);
+    return Object.assign(new SiteServer(join(folder, `node-${i}`), port + i, ['--store', url, ...common]), {
+      link,
+    });
   });
   started.defer(async () => void (await Promise.all(nodes.map((node) => node.stop()))));
   await Promise.all(nodes.map((node) => node.start()));

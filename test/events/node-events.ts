@@ -1,34 +1,41 @@
-/** The faults. Each waits until it has had its effect, and then repairs the site. */
+/** The events on nodes. */
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Load, until } from '../../tools/cluster/checker.ts';
+import { promisify } from 'node:util';
+import { until } from '../../tools/cluster/checker.ts';
 import { Client } from '../../tools/cluster/client.ts';
+import { runOnDisk, type Site, type SiteNode } from '../cluster/site.ts';
+import { type S3Call, s3Caller } from '../s3/s3-raw.ts';
+import { assertLinearizable } from '../support/linearizability.ts';
+import {
+  alias,
+  bucketName,
+  objectKey,
+  userName,
+  versionedKey,
+} from '../support/linearizability-workloads.ts';
 import { sql } from '../support/postgres.ts';
-import { runOnDisk, type Site, type SiteNode } from './site.ts';
-
-export type Fault = (site: Site, load: Load) => Promise<void>;
+import { postgresFolder } from '../support/programs.ts';
+import { underLoad, untilProbe, untilReady } from './event.ts';
 
 const others = ({ nodes }: Site, node: SiteNode) => nodes.filter((each) => each !== node);
 const clientsOf = ({ clients, nodes }: Site, chosen: readonly SiteNode[]) =>
   clients.filter((_, i) => chosen.includes(nodes[i] as SiteNode));
-const untilProbe = (node: SiteNode, path: string, status: number) =>
-  until(`${path} answers ${status}`, async () => (await node.probe(path)) === status);
-const untilReady = ({ nodes }: Site) => Promise.all(nodes.map((node) => untilProbe(node, '/readyz', 200)));
 
 /** The next leader is not awaited, since calls do not need one. */
-const killNode: Fault = async (site, load) => {
+export const killNode = underLoad<Site>(async (site, load) => {
   const node = await site.leader();
   node.signalFront('SIGKILL');
   await node.server.kill();
   await load.progress(clientsOf(site, others(site, node)));
   await node.start();
-};
+});
 
 /** The supervisor is frozen too, or it would restart the front. */
-const freezeLeader: Fault = async (site, load) => {
+export const freezeLeader = underLoad<Site>(async (site, load) => {
   const node = await site.leader();
   const signal = (name: NodeJS.Signals) => {
     process.kill(node.server.pid, name);
@@ -41,9 +48,9 @@ const freezeLeader: Fault = async (site, load) => {
   } finally {
     signal('SIGCONT');
   }
-};
+});
 
-const cutOffNode: Fault = async (site, load) => {
+export const cutOffNode = underLoad<Site>(async (site, load) => {
   const node = await site.leader();
   node.link.cut();
   try {
@@ -54,9 +61,9 @@ const cutOffNode: Fault = async (site, load) => {
     node.link.mend();
   }
   await untilReady(site);
-};
+});
 
-const restartDatabase: Fault = async (site) => {
+export const restartDatabase = underLoad<Site>(async (site) => {
   const node = await site.leader();
   const logged = node.server.logged().length;
   await site.primary().stop('immediate');
@@ -68,10 +75,10 @@ const restartDatabase: Fault = async (site) => {
     await site.primary().start();
   }
   await untilReady(site);
-};
+});
 
 /** PostgreSQL ends if it cannot write its own log. */
-const fillDisk: Fault = async (site, load) => {
+export const fillDisk = underLoad<Site>(async (site, load) => {
   const { disk = '', nodes } = site;
   const logged = nodes.map(({ server }) => server.logged().length);
   const hasReported = (node: SiteNode, i: number) =>
@@ -91,9 +98,9 @@ const fillDisk: Fault = async (site, load) => {
       .stop('immediate')
       .then(() => site.primary().start());
   await untilReady(site);
-};
+});
 
-const failOver: Fault = async (site, load) => {
+export const failOver = underLoad<Site>(async (site, load) => {
   const { url } = site.primary();
   const standby = await site.startStandby();
   await sql(url, "ALTER SYSTEM SET synchronous_standby_names = '*'");
@@ -103,10 +110,10 @@ const failOver: Fault = async (site, load) => {
   await load.progress();
   await site.failOver(standby);
   await untilReady(site);
-};
+});
 
 /** Runs `work` while the answer to every seventh write of each node is lost. */
-export async function whileLosingAnswers({ nodes }: Site, work: () => Promise<unknown>): Promise<void> {
+async function whileLosingAnswers({ nodes }: Site, work: () => Promise<unknown>): Promise<void> {
   const before = nodes.map(({ link }) => link.lostAnswers);
   for (const { link } of nodes) link.loseEvery = 7;
   try {
@@ -119,36 +126,63 @@ export async function whileLosingAnswers({ nodes }: Site, work: () => Promise<un
   }
 }
 
-const loseAnswers: Fault = async (site, load) => {
+export const loseAnswers = underLoad<Site>(async (site, load) => {
   await whileLosingAnswers(site, () => load.progress().then(() => load.progress()));
   // Changes of one key's grants compete with each other, with or without this fault.
   const failed = load.failed.filter((error) => !error.includes('Throttling'));
   assert.deepEqual(failed, []);
-};
+});
 
-const moveClock: Fault = async (site, load) => {
+export const moveClock = underLoad<Site>(async (site, load) => {
   const node = await site.leader();
   for (const status of [503, 200, 503, 200]) {
     node.signalFront('SIGUSR2');
     await untilProbe(node, '/readyz', status);
   }
   await load.progress();
-};
+});
 
-export const faults: Readonly<Record<string, Fault>> = {
-  'the answers to commits are lost': loseAnswers,
-  'the leader is frozen and thawed': freezeLeader,
-  "the leader's clock jumps two days ahead, then behind": moveClock,
-  'the leader is cut off from the database': cutOffNode,
-  'the database is full': fillDisk,
-  'the database fails over to a synchronous standby': failOver,
-  'the database crashes, and a front restarts meanwhile': restartDatabase,
-  'a node is killed': killNode,
-};
+export const rebootEverything = underLoad<Site>(async (site) => {
+  await Promise.all(site.nodes.map((node) => node.stop()));
+  await site.primary().stop();
+  const starts = Promise.allSettled(site.nodes.map((node) => node.start()));
+  try {
+    for (const node of site.nodes) {
+      await untilProbe(node, '/livez', 200);
+      assert.equal(await node.probe('/readyz'), 503);
+    }
+  } finally {
+    await site.primary().start();
+  }
+  for (const start of await starts) if (start.status === 'rejected') throw start.reason;
+});
 
-export const needsDisk = (fault: Fault): boolean => fault === fillDisk;
+export const dumpDatabase = underLoad<Site>((site) =>
+  promisify(execFile)(join(postgresFolder(), 'pg_dump'), [
+    '-f',
+    join(site.folder, 'dump'),
+    site.primary().url,
+  ]),
+);
 
-/** Restarts each node in turn, behind HAProxy with the configuration of the documents. The SDKs have their defaults. */
+export async function assertLinearizableCalls(site: Site, rounds: number): Promise<void> {
+  const callers = site.nodes.map(({ server }): S3Call => {
+    const call = s3Caller(server);
+    return (method, path, options) => call(method, path, { ...options, credentials: site.credentials });
+  });
+  const [first] = callers as [S3Call];
+  await whileLosingAnswers(site, async () =>
+    Promise.all([
+      assertLinearizable(await objectKey(first), callers, rounds),
+      assertLinearizable(await versionedKey(first), callers, rounds),
+      assertLinearizable(bucketName(), callers, rounds),
+      assertLinearizable(await alias(first), callers, rounds),
+      assertLinearizable(userName(), callers, rounds),
+    ]),
+  );
+}
+
+/** Restarts each node in turn, behind HAProxy with the configuration of the documents. No call of a stock SDK may fail. */
 export async function restartBehindHaproxy(site: Site) {
   const page = readFileSync(join(import.meta.dirname, '../../docs/operate/several-nodes.md'), 'utf8');
   const config = site.nodes.reduce(
@@ -160,7 +194,7 @@ export async function restartBehindHaproxy(site: Site) {
     ),
   );
   const file = join(site.folder, 'haproxy.cfg');
-  writeFileSync(file, `global\n  maxconn 500\n  nbthread 1\n${config}`);
+  writeFileSync(file, `global\n  maxconn 500\n  nbthread 1\n${config.replace(/^.*10\.0\.0\.3.*\n/m, '')}`);
   const haproxy = spawn('/usr/sbin/haproxy', ['-db', '-f', file], { stdio: ['ignore', 'ignore', 'pipe'] });
   let log = '';
   haproxy.stderr.on('data', (chunk) => {
@@ -175,7 +209,7 @@ export async function restartBehindHaproxy(site: Site) {
       ),
     );
     const clients = [1, 2].map(() => new Client(endpoint, site.credentials, 3));
-    return await site.checker.run(clients, async () => {
+    const result = await site.checker.run(clients, async () => {
       for (const [i, node] of site.nodes.entries()) {
         const from = log.length;
         await node.stop();
@@ -184,6 +218,8 @@ export async function restartBehindHaproxy(site: Site) {
         await until('HAProxy marks the node up', () => log.includes(`node${i + 1} is UP`, from));
       }
     });
+    assert.deepEqual(result.failed, []);
+    return result;
   } finally {
     if (haproxy.kill()) await once(haproxy, 'exit');
   }
