@@ -341,15 +341,17 @@ groups:
         annotations:
           summary: Nothing is deleted from the bucket, because another copy of this server may need its content.
           description: A copy of this server has used the prefix, or the marker in the bucket is gone. Reads and writes are not
-            affected. If no other copy will ever run again, run `lockholm storage claim` on this server.
+            affected. If no other copy will ever run again, run `lockholm recover` on this server.
       - alert: LockholmReplicationAsynchronous
         expr: lockholm_problem{kind="ReplicationAsynchronous"} == 1
         for: 30m
         labels:
           severity: warning
         annotations:
-          summary: PostgreSQL replicates asynchronously, so a failover can lose keys and undo revocations.
-          description: Set `synchronous_standby_names` on the primary, and fail over only to a synchronous standby.
+          summary: PostgreSQL replicates asynchronously, and there is no backup repository, so a failover can lose keys and undo
+            revocations.
+          description: Give the nodes a repository with `backup`. Or set `synchronous_standby_names` on the primary, and fail over
+            only to a synchronous standby.
       - alert: LockholmNodeLost
         expr: lockholm_problem{kind="NodeLost"} == 1
         for: 5m

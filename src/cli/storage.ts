@@ -1,6 +1,5 @@
 import type { Command } from 'commander';
 import { registerCheck } from './storage/check.ts';
-import { registerClaim } from './storage/claim.ts';
 import { registerErase } from './storage/erase.ts';
 import { registerLimit } from './storage/limit.ts';
 import { registerUsage } from './storage/usage.ts';
@@ -13,5 +12,4 @@ export function registerStorage(program: Command): void {
   registerLimit(storage);
   registerCheck(storage);
   registerErase(storage);
-  registerClaim(storage);
 }

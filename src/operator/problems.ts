@@ -140,10 +140,14 @@ export const serverProblems = {
     ReplicationAsynchronous: {
       level: 'warning',
       minutes: 30,
-      summary: 'PostgreSQL replicates asynchronously, so a failover can lose keys and undo revocations.',
-      advice: 'Set `synchronous_standby_names` on the primary, and fail over only to a synchronous standby.',
-      detect: ({ postgres }, state) =>
-        state?.isReplicationAsynchronous ? postgres?.database.name : undefined,
+      summary:
+        'PostgreSQL replicates asynchronously, and there is no backup repository, so a failover can lose keys and undo revocations.',
+      advice:
+        'Give the nodes a repository with `backup`. Or set `synchronous_standby_names` on the primary, and fail over only to a synchronous standby.',
+      detect: ({ postgres, live }, state) =>
+        state?.isReplicationAsynchronous && live.current.backup === null
+          ? postgres?.database.name
+          : undefined,
     },
     NodeLost: {
       level: 'warning',

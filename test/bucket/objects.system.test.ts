@@ -5,7 +5,6 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { callOperator } from '../../src/cli/operator-client.ts';
 import { FIRST_ACCOUNT } from '../../src/core/ids.ts';
 import { BucketClient } from '../../src/platform/bucket/client.ts';
 import type { BucketSettings } from '../../src/platform/bucket/settings.ts';
@@ -260,7 +259,7 @@ test('the lease of a copy stops all deletions until the operator chooses this se
   await upstream.put(MARKER_KEY, encodeMarker({ ...marker, lease: 'of-a-copy' }));
   server = await start();
   await waitFor('the dispute', async () => (await status(data)).includes('ObjectBucketDisputed'));
-  await callOperator(data, 'ClaimStorage', {});
+  assert.match((await lockholm(['recover', '--yes', '--data', data])).stdout, /Another copy of this server/);
   assert.notEqual((await readMarker(upstream))?.lease, 'disputed');
 });
 

@@ -1,4 +1,4 @@
-/** What `lockholm recover` can do on a running server. Each step is an operation that needs the custodians. */
+/** What `lockholm recover` can do on a running server. Each step that changes keys, rights or the log needs the custodians. */
 import { type RequestOptions, writeRequest } from '../custodians/request.ts';
 import { callOperator, OperatorFailure } from '../operator-client.ts';
 import { printNotice, quoteForShell } from '../output.ts';
@@ -17,7 +17,11 @@ const LOG_PROBLEMS: readonly string[] = ['CheckpointFailing', 'WitnessDisagrees'
 export async function findSteps(data: string, wantsNewLog: boolean): Promise<readonly Step[]> {
   const rows = await callOperator(data, 'CheckRows', {});
   const accept = rows.Count > 0 || rows.Incomplete ? [acceptRows(data, rows)] : [];
-  const problems = await findLogProblems(data);
+  const all = await findProblems(data);
+  const problems = all
+    .filter(({ Kind }) => LOG_PROBLEMS.includes(Kind))
+    .map(({ Summary, Detail }) => `${Summary} (${Detail})`);
+  const dispute = all.find(({ Kind }) => Kind === 'ObjectBucketDisputed');
   const newLog = problems.length > 0 || wantsNewLog ? [beginNewLog(data, problems)] : [];
   const { Pending } = await callOperator(data, 'DescribeRecovery', {});
   // An acceptance may need cosignatures, and so a new log first. But the log's id is a row of the table `setting`.
@@ -25,19 +29,29 @@ export async function findSteps(data: string, wantsNewLog: boolean): Promise<rea
   return [
     ...(isIdRefused ? [...accept, ...newLog] : [...newLog, ...accept]),
     ...(Pending ? [promote(data, Pending)] : []),
+    ...(dispute ? [claimBucket(data, dispute.Detail)] : []),
   ];
 }
 
 /** The status names only what the last attempt to sign has found. */
-async function findLogProblems(data: string): Promise<readonly string[]> {
+async function findProblems(data: string) {
   await callOperator(data, 'CreateCheckpoint', {}).catch((error: unknown) => {
     if (!(error instanceof OperatorFailure)) throw error;
   });
-  const { Problems } = await callOperator(data, 'GetStatus', {});
-  return Problems.filter(({ Kind }) => LOG_PROBLEMS.includes(Kind)).map(
-    ({ Summary, Detail }) => `${Summary} (${Detail})`,
-  );
+  return (await callOperator(data, 'GetStatus', {})).Problems;
 }
+
+const claimBucket = (data: string, url: string): Step => ({
+  finding: `Another copy of this server has used ${url}, or its marker is gone. Nothing is deleted there.`,
+  remedy:
+    'This makes this server the owner. Other copies may then lose their objects, so stop them for good first.',
+  async run({ request }) {
+    if (request !== undefined)
+      printNotice('The bucket needs no approval: repeat this command with --yes alone.');
+    else await callOperator(data, 'ClaimStorage', {});
+    return request === undefined;
+  },
+});
 
 const promote = (
   data: string,
