@@ -1,4 +1,5 @@
 /** Measures one account's Encrypt while another sends its most expensive calls on 256 connections. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { credentialsIn, lockholm } from '../contenders/lockholm.ts';
 import { form, hostileCalls } from '../hostile-calls.ts';
@@ -11,6 +12,7 @@ import { kmsSubject } from './kms-subjects.ts';
 
 const [IDLE, FLOODED] = ['idle', 'flooded'];
 const CONNECTIONS = 256;
+const DRAIN_TRIES = 60;
 
 export const flood: Group = {
   name: 'flood',
@@ -45,8 +47,9 @@ export const flood: Group = {
         const begun = Promise.withResolvers<void>();
         const flooding = measureTurn('load.ts', plan, {}, {}, begun.resolve);
         const [turn] = await Promise.all([begun.promise.then(() => idle.turn(seconds)), flooding]);
-        // This call waits behind what is left of the flood.
-        await call(hostile, 'ListAliases', {});
+        // This call waits behind what is left of the flood, and is throttled while that holds too much memory.
+        for (let tries = 0; tries < DRAIN_TRIES; tries++)
+          if (await call(hostile, 'ListAliases', {}).catch(() => sleep(1000))) break;
         return turn;
       },
     };
