@@ -3,6 +3,7 @@
 import { relative, sep } from 'node:path';
 import { assertDefined } from '../core/ids.ts';
 import { repeat } from '../core/repeat.ts';
+import type { HsmHosts } from '../hsm-host/hosts.ts';
 import type { JournalStore } from '../platform/audit/journal/store.ts';
 import type { Audit } from '../platform/audit/open-audit.ts';
 import type { Leader } from '../platform/database/leader.ts';
@@ -68,6 +69,7 @@ interface BackupStart extends StartContext, Pick<BackupSource, 'store'> {
   readonly suspension: Suspension;
   readonly handOver: HandOver;
   readonly attachments: Attachments;
+  readonly hsmHost: Pick<HsmHosts, 'local'>;
 }
 
 /** Returns what opens the repository, if that is in a bucket. */
@@ -111,7 +113,10 @@ export async function bindBackup(front: BackupStart) {
     cut: () => segments.cut(),
     authenticator,
     domain,
-    clusters: { take: (known, renew, save) => clusters.take(known, renew, save, tracker?.hasUnsavedHsmKeys) },
+    clusters: {
+      take: (known, renew, save) =>
+        clusters.take(known, renew, save, handOver.isPaused || tracker?.hasUnsavedHsmKeys),
+    },
     captures: new Captures({ data, rows, clock, log, host: volumeHost, signal: stopping.signal, mayRemove }),
     tiles: front.tree.tiles,
     bucket: objects && closing.adopt(new ContentBucket(objects, data), (open) => open.close()),
@@ -169,10 +174,19 @@ export async function bindBackup(front: BackupStart) {
   retention.backupNeeds = () => (continuous ? (continuous.state.newest?.segment ?? 0) : Infinity);
   closing.defer(() => continuous?.stop());
   closing.defer(() => stopping.abort(new Error('the server stopped')));
-  const draining = { live, log, clock, rows, handOver, attachments, writer: () => continuous?.writer };
+  const draining = {
+    live,
+    log,
+    handOver,
+    attachments,
+    localHsms: front.hsmHost.local,
+    writer: () => continuous?.writer,
+  };
   const cleanStop = new CleanStop({ ...draining, isNode: source.isNode });
   closing.defer(() => cleanStop.finish());
-  if (continuous) closing.defer(runHandOvers({ ...draining, node, leader }));
+  // Another node may have a repository, and this server may have had one.
+  if (continuous || source.isNode || handOver.isPaused)
+    closing.defer(runHandOvers({ ...draining, clock, rows, node, leader, guard }));
 
   if (postgres === undefined) await lone.recover();
   else closing.defer(leader.whileLeading(recoverOthers));

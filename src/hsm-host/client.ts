@@ -58,6 +58,7 @@ export class HostClient {
   #claim: { readonly term: Term; readonly made: Promise<unknown> } | undefined;
   #isRequested = false;
   #closed = false;
+  #areClientsPaused = false;
 
   constructor(options: HostClientOptions) {
     this.options = options;
@@ -108,8 +109,16 @@ export class HostClient {
       closed: () => this.#lost(link),
     });
     this.#link = link;
-    if (this.machine === undefined) this.#events?.attached();
-    else void this.#identify(link);
+    if (this.machine !== undefined) return void this.#identify(link);
+    // The host may have outlasted a front with another state. This precedes every `run`.
+    this.pauseClients(this.#areClientsPaused).catch(() => undefined);
+    this.#events?.attached();
+  }
+
+  /** See the message of this name. It also applies to every later connection, and starts no host. */
+  async pauseClients(isPaused: boolean): Promise<void> {
+    this.#areClientsPaused = isPaused;
+    await this.#link?.call('pauseClients', { isPaused });
   }
 
   /** Rejects with HsmError: `unavailable` while the host is not connected. A connection is then requested. */

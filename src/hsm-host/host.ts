@@ -54,6 +54,7 @@ export class Host {
   readonly #nodes = new Set<HsmLink<typeof toFront>>();
   /** The one that made the latest claim. */
   #leader: HsmLink<typeof toFront> | undefined;
+  #areClientsPaused = false;
 
   constructor(options: HostOptions) {
     this.#options = options;
@@ -110,6 +111,11 @@ export class Host {
       report: ({ hsmId }) => {
         const hsm = this.#hsms.get(hsmId);
         if (hsm !== undefined) sendStatus(link, hsm);
+        return {};
+      },
+      pauseClients: async ({ isPaused }) => {
+        this.#areClientsPaused = isPaused;
+        await Promise.all([...this.#hsms.values()].map((hsm) => hsm.pauseClients(isPaused)));
         return {};
       },
       hasBackup: ({ backupId }) => ({ exists: this.#backups.has(backupId) }),
@@ -185,6 +191,7 @@ export class Host {
       log,
       marks: this.#marks,
       requestSecret,
+      areClientsPaused: () => this.#areClientsPaused,
       connectBroker: (current) => this.#connectBroker(current),
       changed: (changed) => this.#changed(changed),
       peerLost: (hsmId, otherId) => {

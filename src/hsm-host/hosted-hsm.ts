@@ -30,6 +30,7 @@ export interface HostedHsmParts {
   readonly log: Log;
   /** Requests the host secret. The answer arrives through `start` or `startFailed`. */
   requestSecret(hsmId: string, family: string): void;
+  areClientsPaused(): boolean;
   /** The status has changed. */
   changed(hsm: HostedHsm): void;
   peerLost(hsmId: string, otherId: string): void;
@@ -234,6 +235,14 @@ export class HostedHsm {
     if (this.state === 'behind') await this.link().call('recheckOthers', { others: this.#others() });
   }
 
+  /** An HSM that does not run has no clients, and gets none during a pause. */
+  async pauseClients(isPaused: boolean): Promise<void> {
+    const link = this.#link;
+    await link?.call('pauseClients', { isPaused }).catch((error: unknown) => {
+      if (!link.closed) throw error;
+    });
+  }
+
   /** Stops the HSM for good. */
   async stop(): Promise<void> {
     this.#stopped = true;
@@ -250,7 +259,7 @@ export class HostedHsm {
     const { clientNetworks } = this.request;
     const isAllowed =
       clientNetworks.length === 0 || addressMatcher(clientNetworks)(socket.remoteAddress ?? '');
-    if (isAllowed) this.sendSocket({ type: 'client' }, socket);
+    if (isAllowed && !this.#parts.areClientsPaused()) this.sendSocket({ type: 'client' }, socket);
     else socket.destroy();
   }
 

@@ -162,6 +162,8 @@ export const toHost = {
   hasBackup: define(12, struct(backup), struct({ exists: flag })),
   /** Durably copies the file of the backup `sourceId` on this host. `not-found`: it has no such file. */
   copyBackup: define(13, struct({ ...backup, sourceId: id('backup') }), empty),
+  /** Disconnects and refuses the clients of all HSMs, also of later ones, or ends that. Only a local host gets it. */
+  pauseClients: define(15, struct({ isPaused: flag }), empty),
 } as const;
 
 /** The requests that change something. They fail with `not-allowed` unless the connection made the latest `claim`. */

@@ -86,6 +86,7 @@ export class ClientConnections {
   readonly #rsa = new RsaGenerator(() => this.#scheduler.isKeyStoreBusy);
   #tls: { readonly use: TlsIdentity['use']; readonly context: SecureContext } | undefined;
   #built: { readonly for: Hsm; readonly operations: Operations<AfterLogin> } | undefined;
+  #isPaused = false;
 
   constructor(machine: HsmStateMachine, log: Log) {
     this.#machine = machine;
@@ -107,10 +108,16 @@ export class ClientConnections {
     }
   }
 
+  /** A pause closes all connections, and refuses new ones. */
+  setPaused(isPaused: boolean): void {
+    this.#isPaused = isPaused;
+    if (isPaused) for (const socket of this.#open) socket.destroy();
+  }
+
   attach(socket: Socket): void {
     const { remoteAddress } = socket;
-    // The client closed the connection before it was passed to this process.
-    if (remoteAddress === undefined) {
+    // The client may have closed the connection before it was passed to this process.
+    if (remoteAddress === undefined || this.#isPaused) {
       socket.destroy();
       return;
     }

@@ -72,13 +72,17 @@ function run(log: Log, hostSecret: KeyObject): void {
       const [waiting] = wantBroker;
       if (waiting !== undefined && wantBroker.delete(waiting)) waiting(socket);
       else socket.destroy();
-    } else if (host === undefined) host = hostLink(socket, machine);
+    } else if (host === undefined) host = hostLink(socket, machine, clients);
     else socket.destroy();
   });
   send({ type: 'ready' });
 }
 
-function hostLink(socket: Socket, machine: HsmStateMachine): HsmLink<typeof toHost> {
+function hostLink(
+  socket: Socket,
+  machine: HsmStateMachine,
+  clients: ClientConnections,
+): HsmLink<typeof toHost> {
   const routes = routesOf(toHsm, {
     start: (request) => done(() => machine.start(request)),
     describe: () => machine.describe(),
@@ -90,6 +94,7 @@ function hostLink(socket: Socket, machine: HsmStateMachine): HsmLink<typeof toHo
       return {};
     },
     setDiskLow: ({ isLow }) => done(() => machine.audit?.setRationed(isLow)),
+    pauseClients: ({ isPaused }) => done(() => clients.setPaused(isPaused)),
     recheckOthers: ({ others }) => done(() => machine.activateIfCaughtUp(others)),
     backup: () => machine.backup(),
     readBackup: (request) => machine.backups.read(request),

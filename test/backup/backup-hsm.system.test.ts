@@ -135,6 +135,16 @@ test('status lists keys that have no backup, and the command to create one', asy
   assert.equal(await health(), 'ok');
 });
 
+test('a hand-over disconnects and refuses the clients of HSMs, until it is cancelled', async () => {
+  const admin = await user.login(cluster, first);
+  await run('backup', 'hand-over');
+  await assert.rejects(admin.call('createUser', { user: 'late', role: 1, password: PASSWORD }));
+  await assert.rejects(user.login(cluster, first));
+  await run('backup', 'hand-over', '--cancel');
+  await waitFor('a login', () => user.login(cluster, first).catch(() => undefined));
+  await decrypts(keys[0] ?? assert.fail());
+});
+
 test('a new unlock code triggers a backup that opens with that code', async () => {
   await writeFile(path('admin.txt'), ADMIN.password);
   const login = [

@@ -66,6 +66,9 @@ for (const place of ['folder', 'bucket'])
       assert.deepEqual((await site.restore('restored')).losses, []);
       const pack = `objects/packs/${stored.get('files/small')?.place?.pack}`;
       assert.notDeepEqual(await readFile(path(`restored/${pack}`)), await readFile(path(`data/${pack}`)));
+      assert.equal(await site.server().stop(), 1);
+      assert.match(site.server().logged(), /backup is incomplete: some content is lost or damaged/);
+      await site.use('data');
     }
     await callOperator(path('data'), 'RotateSeal', {});
     await sealWhen(path('data'), ({ Generation, Rotating }) => Generation === 2 && !Rotating);

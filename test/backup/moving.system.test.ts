@@ -12,6 +12,7 @@ import { succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
 import { NbdClient, TRIM } from '../support/nbd-client.ts';
 import { fileNeedsOneServer } from '../support/one-server.ts';
+import { startProcess } from '../support/server.ts';
 import { until } from './site.ts';
 
 await fileNeedsOneServer('moves data folders; volume-host.system.test.ts hands nodes over');
@@ -187,6 +188,9 @@ test('a hand-over under load ends with a final point, and the old server stays o
   assert.equal(await putting, 503);
 
   assert.equal(await site.server().stop(), 0);
+  const bare = await startProcess({ data: path('third'), args: ['--seal', path('seal')], isUnready: true });
+  const health = await fetch(`${bare.endpoint}/healthz`).finally(bare.stop);
+  assert.equal(health.status, 503, 'it serves without its repository');
   const old = await site.start('third', 'repo', { isUnready: true });
   try {
     assert.equal((await fetch(`${old.endpoint}/healthz`)).status, 503);

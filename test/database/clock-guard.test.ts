@@ -55,6 +55,14 @@ describe('the last known time in the store', () => {
     assert.equal(await trustedAfter(8), 8);
   });
 
+  it('treats a hand-over like time in which the server was off, although the clock was read', async () => {
+    assert.equal(await trustedAfter(0, 1, 2, 3), 3);
+    for (const _ of ['first', 'repeated']) await guard().recordTimeOff(START, START + 3 * DAY_MS);
+    assert.equal(await guard().mayDestroy(START + 3 * DAY_MS), false);
+    assert.equal(await trustedAfter(4, 5), 0);
+    assert.equal(await trustedAfter(6), 6);
+  });
+
   it('stays where it was after jumps of more than seven days, although destruction resumes', async () => {
     assert.equal(await trustedAfter(0, 4, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17), 0);
     assert.equal(await guard().mayDestroy(START + 17 * DAY_MS), true);

@@ -31,10 +31,9 @@ export const PRUNE_ROW = 'prune';
 
 /** The state of `lockholm backup hand-over`, also on a single server. ../stop/hand-over.ts explains the stages. */
 export interface HandOverRecord {
-  /** The repository. A server with another one ignores the row. */
-  readonly path: string;
   readonly stage: 'draining' | 'failed' | 'closing' | 'done' | 'resuming';
-  /** The time at which draining fails, in milliseconds since the epoch. */
+  /** The times at which draining began and fails, in milliseconds since the epoch. */
+  readonly began: number;
   readonly deadline: number;
   /** The names of the nodes that have stopped answering. */
   readonly paused: readonly string[];

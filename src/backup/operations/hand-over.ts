@@ -1,6 +1,6 @@
 /**
- * The operations of `lockholm backup hand-over`. They need no approval: like a stop, a hand-over gives no access and
- * destroys nothing. Promoting the successor does need it.
+ * The operations of `lockholm backup hand-over`. They need no approval, because the time that a server is handed over counts
+ * like time that it is off: no timer runs, and the clock guard then delays what is due. Promoting the successor does need it.
  */
 
 import { validationError } from '../../core/errors.ts';
@@ -9,7 +9,8 @@ import { count, isoTime, listOf, structure, text } from '../../platform/service/
 import { HAND_OVER_ROW, handOverTable } from '../nodes/records.ts';
 import type { WatchedBackup } from '../problems.ts';
 
-const MAX_SECONDS = 7 * 86_400;
+/** The clock guard ignores a day, so it need not know of a hand-over that has failed. */
+const MAX_SECONDS = 86_400;
 
 /** Begins a hand-over, unless there is one already. */
 export const beginHandOver = ({ handOver, path, suspension, clock }: WatchedBackup) =>
@@ -28,11 +29,12 @@ export const beginHandOver = ({ handOver, path, suspension, clock }: WatchedBack
       if (Seconds < 1 || Seconds > MAX_SECONDS)
         throw validationError(`The time limit must be from 1 to ${MAX_SECONDS} seconds.`);
       const stored = await handOver.read();
-      const stage = stored?.value.path === path ? stored.value.stage : 'failed';
+      const stage = stored?.value.stage ?? 'failed';
       if (stage === 'resuming') throw validationError('The last hand-over is still being cancelled.');
-      const deadline = clock.now() + Seconds * 1000;
+      const began = clock.now();
+      const deadline = began + Seconds * 1000;
       const detail = 'waiting for all nodes to pause';
-      const record = { path, stage: 'draining', deadline, paused: [], detail, losses: [] } as const;
+      const record = { stage: 'draining', began, deadline, paused: [], detail, losses: [] } as const;
       await call.commit(stage === 'failed' ? handOverTable.upsert(HAND_OVER_ROW, stored, record) : {});
       await handOver.load();
       return {};
@@ -67,7 +69,7 @@ export const describeHandOver = ({ handOver }: WatchedBackup) =>
   });
 
 /** Lets the server serve again, as soon as no last point can mislead a successor. */
-export const cancelHandOver = ({ handOver }: WatchedBackup) =>
+export const cancelHandOver = ({ handOver, path }: WatchedBackup) =>
   operatorOperation({
     name: 'CancelHandOver',
     input: structure({}),
@@ -78,6 +80,8 @@ export const cancelHandOver = ({ handOver }: WatchedBackup) =>
       const stored = await handOver.read();
       if (stored === undefined || !handOver.isPaused)
         throw validationError('This server is not handed over.');
+      if (path === null)
+        throw validationError('Start this server with its repository, which must learn of this.');
       const next = ['draining', 'failed'].includes(stored.value.stage)
         ? ({ stage: 'failed', detail: 'it was cancelled' } as const)
         : ({ stage: 'resuming', detail: 'writing a point' } as const);

@@ -1,21 +1,26 @@
 /**
- * Completes the backup when the server stops, so that exit code 0 means that the repository has all that was acknowledged.
+ * Completes the backup when the server stops, and reports whether that succeeded.
  *
  * Clients of a single server have nowhere else to go, so it copies what it can while it still serves them. Only the rest
- * is copied after the listeners and the volumes have closed. Of several nodes, the leader copies what is pending, but the
+ * is copied after the listeners, volumes and local HSMs have closed. Of several nodes, the leader copies what is pending, but the
  * others and the volume host continue to serve. Only a hand-over covers those.
  */
 
 import { messageOf } from '../../core/errors.ts';
 import { repeat } from '../../core/repeat.ts';
+import type { HostClient } from '../../hsm-host/client.ts';
 import type { Attachments } from '../../services/ec2/index.ts';
 import type { StartContext } from '../../settings/start-context.ts';
+import { staleClusterText } from '../repository/point.ts';
 import type { BackupWriter } from '../write/backup.ts';
+import { unlessAborted } from '../write/drain.ts';
 import type { HandOver } from './hand-over.ts';
 
 export interface DrainingParts extends Pick<StartContext, 'live' | 'log'> {
   readonly handOver: HandOver;
   readonly attachments: Pick<Attachments, 'pause' | 'disconnect' | 'resume'>;
+  /** The host of the HSMs on this machine. No backup has those on other machines. */
+  readonly localHsms: Pick<HostClient, 'pauseClients'> | undefined;
   /** See `Backup.writer`. */
   readonly writer: () => BackupWriter | undefined;
 }
@@ -47,18 +52,32 @@ export class CleanStop {
 
   /** Call it when no call or job can run any more, and the backup still does. It never rejects. */
   async finish(): Promise<void> {
-    const { attachments, isNode } = this.#parts;
+    const { isNode, log } = this.#parts;
     if (this.#leftMs === undefined) return;
     const signal = AbortSignal.timeout(this.#leftMs);
     await this.#withWriter(async (writer) => {
-      const disconnecting = isNode
-        ? Promise.resolve()
-        : attachments.pause().then(() => attachments.disconnect());
-      // A failure of the volume host must not keep the objects from the repository.
-      await disconnecting.finally(() => writer.drain(signal));
+      if (!isNode)
+        await unlessAborted(
+          this.#disconnectClients(),
+          signal,
+          () => 'a host of volumes or HSMs does not respond',
+        );
+      const { point, lost } = await writer.drain(signal);
+      this.problem = lost;
+      // Only its tenant can unlock a cluster, so this must not make every stop fail. A restore names it too.
+      for (const cluster of point.staleClusters)
+        log.warn('the backup is incomplete', { loss: staleClusterText(cluster) });
     }).catch((error: unknown) => {
       this.problem = messageOf(error);
     });
+  }
+
+  async #disconnectClients(): Promise<void> {
+    const { attachments, localHsms } = this.#parts;
+    await Promise.all([
+      attachments.pause().then(() => attachments.disconnect()),
+      localHsms?.pauseClients(true),
+    ]);
   }
 
   async #withWriter(work: (writer: BackupWriter) => Promise<void>): Promise<void> {

@@ -1,9 +1,9 @@
 /**
  * A hand-over ends the service of all nodes at a point that lacks nothing, so that another server can continue from it.
- * The state is one row, which no backup has. So it outlasts restarts, but does not reach the successor.
+ * The state is one row, which no backup has. So it outlasts restarts with any settings, but does not reach the successor.
  *
  * - `draining`: each node refuses calls, also those that have already run, and then adds its name to the row. When all
- *   have, the leader ends the exports of volumes and completes the backup.
+ *   have, the leader disconnects the clients of volumes and local HSMs, and completes the backup.
  * - `failed`: draining has failed or was cancelled, and the server serves again. No last point was written.
  * - `closing`: the leader writes the last point.
  * - `done`: the repository is no longer written.
@@ -25,18 +25,14 @@ const ALLOWED_WHILE_PAUSED = ['GetStatus', 'BeginHandOver', 'DescribeHandOver', 
 
 export class HandOver {
   readonly #rows: FrontRows;
-  readonly #path: string | null;
   #record: HandOverRecord | undefined;
 
-  private constructor(rows: FrontRows, path: string | null) {
+  private constructor(rows: FrontRows) {
     this.#rows = rows;
-    this.#path = path;
   }
 
-  /** `path` is the repository in the settings. */
-  static async open(rows: FrontRows, path: string | null): Promise<HandOver> {
-    const handOver = new HandOver(rows, path);
-    if (path === null) return handOver;
+  static async open(rows: FrontRows): Promise<HandOver> {
+    const handOver = new HandOver(rows);
     rows.watch(handOverTable, (changes) =>
       changes === 'unknown' || changes.some(({ id }) => id === HAND_OVER_ROW) ? handOver.load() : undefined,
     );
@@ -44,7 +40,7 @@ export class HandOver {
     return handOver;
   }
 
-  /** The row as of the last load, if it is about this server's repository. */
+  /** The row as of the last load. */
   get record(): HandOverRecord | undefined {
     return this.#record;
   }
@@ -75,8 +71,7 @@ export class HandOver {
 
   /** A single server has no change feed, so each commit of the row MUST be followed by this. */
   readonly load = coalesceRuns(async () => {
-    const stored = await this.read();
-    this.#record = stored?.value.path === this.#path ? stored.value : undefined;
+    this.#record = (await this.read())?.value;
   });
 
   async read(): Promise<Stored<HandOverRecord> | undefined> {

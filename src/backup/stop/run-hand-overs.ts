@@ -6,6 +6,7 @@ import { repeat, repeatSerially } from '../../core/repeat.ts';
 import type { Leader } from '../../platform/database/leader.ts';
 import { liveNodes } from '../../platform/database/nodes.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
+import type { ClockGuard } from '../../platform/jobs/clock-guard.ts';
 import { listDisks } from '../../services/ec2/index.ts';
 import type { HandOverRecord } from '../nodes/records.ts';
 import { staleClusterText } from '../repository/point.ts';
@@ -17,6 +18,7 @@ interface HandOverParts extends DrainingParts {
   readonly clock: Clock;
   readonly node: string;
   readonly leader: Leader;
+  readonly guard: Pick<ClockGuard, 'recordTimeOff'>;
 }
 
 const TICK_MS = 250;
@@ -27,7 +29,7 @@ export function runHandOvers(parts: HandOverParts): () => Promise<void> {
   const report = (error: Error) => parts.log.warn('the hand-over is delayed', { error });
   const loop = { tickMs: TICK_MS, report };
   const stopping = new AbortController();
-  void repeatSerially(loop, stopping.signal, () => follow(parts));
+  void repeatSerially(loop, stopping.signal, follower(parts));
   const stopLeading = parts.leader.whileLeading(({ signal }) => {
     void repeatSerially(loop, signal, () => lead(parts, signal));
     return () => undefined;
@@ -38,13 +40,23 @@ export function runHandOvers(parts: HandOverParts): () => Promise<void> {
   };
 }
 
-/** Every node does this. It refuses calls from the moment that it has loaded the row. */
-async function follow({ handOver, attachments, node }: HandOverParts): Promise<void> {
-  const { record, isPaused } = handOver;
-  if (record === undefined || !isPaused) return attachments.resume();
-  await attachments.pause();
-  if (record.stage === 'draining' && !record.paused.includes(node))
-    await handOver.update(record, ({ paused }) => ({ paused: [...paused, node] }));
+/** Returns the work of every node. A node refuses calls from the moment that it has loaded the row. */
+function follower({ handOver, attachments, localHsms, node }: HandOverParts): () => Promise<void> {
+  let wasPaused: boolean | undefined = false;
+  return async () => {
+    const { record, isPaused } = handOver;
+    if (isPaused !== wasPaused) {
+      // After a failure, the state of the host is not known.
+      wasPaused = undefined;
+      await Promise.all([
+        isPaused ? attachments.pause() : attachments.resume(),
+        localHsms?.pauseClients(isPaused),
+      ]);
+      wasPaused = isPaused;
+    }
+    if (record?.stage === 'draining' && !record.paused.includes(node))
+      await handOver.update(record, ({ paused }) => ({ paused: [...paused, node] }));
+  };
 }
 
 async function lead(parts: HandOverParts, term: AbortSignal): Promise<void> {
@@ -59,7 +71,8 @@ async function lead(parts: HandOverParts, term: AbortSignal): Promise<void> {
       const losses = [...record.losses, ...staleClusters.map(staleClusterText)];
       await handOver.update(record, () => ({ stage: 'done', time, losses, detail: '' }));
     } else if (record.stage === 'resuming') {
-      await writer.writeLastPoint(false);
+      await parts.guard.recordTimeOff(record.began, parts.clock.now());
+      await writer.writePoint();
       await handOver.update(record, () => 'delete');
     }
   } catch (error) {
@@ -80,7 +93,7 @@ async function drain(parts: HandOverParts, record: HandOverRecord, writer: Backu
   if (serving.size > 0) throw new Error(`the time ran out while waiting for ${[...serving].join(', ')}`);
 
   await attachments.disconnect();
-  // A job may complete one of these after the volumes were captured, so they are listed before that.
+  // A job that is still running may complete one of these after the volumes were captured, so they are listed before that.
   const losses = (await listDisks(rows))
     .filter(({ isPending }) => isPending)
     .map(({ id }) => `${id} is still being created, so it is not in the backup`);
@@ -90,6 +103,7 @@ async function drain(parts: HandOverParts, record: HandOverRecord, writer: Backu
     if (isCancelled || term.aborted || clock.now() > record.deadline) givenUp.abort();
     else handOver.update(record, () => ({ detail: writer.progress })).catch(() => undefined);
   });
-  await writer.drain(givenUp.signal).finally(stopReporting);
+  const { lost } = await writer.drain(givenUp.signal).finally(stopReporting);
+  if (lost !== undefined) losses.push(lost);
   await handOver.update(record, () => ({ stage: 'closing', losses, detail: 'writing the last point' }));
 }

@@ -19,16 +19,24 @@ export interface BackupState {
   readonly volumes?: readonly VolumeAge[];
 }
 
+export interface Drained {
+  readonly point: Point;
+  /** Describes the content that the server could not read, if there is any. */
+  readonly lost: string | undefined;
+}
+
 /** The process that writes the repository can finish its work. Each method rejects with the reason if it cannot. */
 export interface BackupWriter {
   /** Describes the work that is left, for the operator. */
   readonly progress: string;
-  /** Resolves when the newest point has every commit and every write to a volume from before this call, with all content. */
-  drain(signal: AbortSignal): Promise<void>;
+  /** Resolves when the newest point has every commit and every write to a volume from before this call. */
+  drain(signal: AbortSignal): Promise<Drained>;
   /** Like `drain`, but writes no point of its own. Clients may still be writing, and it leaves less for the later `drain`. */
   catchUp(signal: AbortSignal): Promise<void>;
   /** Writes a point with all its content, even while `ContinuousParts.isClosed`. See `Point.isFinal`. */
   writeLastPoint(isFinal: boolean): Promise<Point>;
+  /** Writes a point, unless nothing has changed since one that is not final. */
+  writePoint(): Promise<void>;
 }
 
 export interface Backup {

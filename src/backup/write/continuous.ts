@@ -89,7 +89,6 @@ export class ContinuousBackup implements Backup {
     return drainingWriter({
       session: () => this.#session,
       open: () => this.#open(),
-      isStalled: () => this.#isStalled,
       run: (work) => this.#parts.term?.run(work) ?? work(),
       writePoint: (last) => {
         this.#wantsLast = last ?? this.#wantsLast;
@@ -158,7 +157,7 @@ export class ContinuousBackup implements Backup {
   /** See `BackupView.mayRemove`. */
   async mayRemove(): Promise<boolean> {
     await this.#wait(async () => (await this.#open()).writer.copied(), true);
-    return !this.#isStopped;
+    return !this.#isStopped && !this.#parts.isClosed();
   }
 
   async prune(): Promise<number> {

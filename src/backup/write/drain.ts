@@ -1,7 +1,6 @@
 /** Finishes the work of the continuous backup, for a stop or a hand-over. */
 
 import { assertDefined } from '../../core/ids.ts';
-import { repeat } from '../../core/repeat.ts';
 import { BLOCK_SIZE } from '../../volume-host/layout.ts';
 import { BackupError } from '../errors.ts';
 import type { Point } from '../repository/point.ts';
@@ -13,26 +12,27 @@ export interface DrainParts {
   session(): BackupSession | undefined;
   /** Returns the current session. After a failure, it opens another. */
   open(): Promise<BackupSession>;
-  isStalled(): boolean;
   /** See `Term.run`. */
   run<T>(work: () => Promise<T>): Promise<T>;
   writePoint(last?: { readonly isFinal: boolean }): Promise<void>;
 }
 
-const POLL_MS = 250;
+const LOST = 'some content is lost or damaged, and lockholm backup verify names it';
 
+/** Settles like `work`, but rejects with the result of `reason` if the signal aborts first. The work then continues. */
+export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal, reason: () => string): Promise<T> {
+  const aborted = Promise.withResolvers<never>();
+  const giveUp = (): void => aborted.reject(new BackupError('unavailable', reason()));
+  if (signal.aborted) giveUp();
+  signal.addEventListener('abort', giveUp);
+  return Promise.race([work, aborted.promise]).finally(() => signal.removeEventListener('abort', giveUp));
+}
+
+/** A repository that hangs fails the work after a minute, when its process is killed. */
 export function drainingWriter(parts: DrainParts): BackupWriter {
-  /** Only the wait ends with a stall or the signal. The work continues, as it would without this call. */
-  async function watch<T>(work: (session: BackupSession) => Promise<T>, signal?: AbortSignal): Promise<T> {
-    const givenUp = Promise.withResolvers<never>();
-    const stopWatching = repeat(POLL_MS, () => {
-      if (signal?.aborted)
-        givenUp.reject(new BackupError('unavailable', `the time ran out while ${progress()}`));
-      if (parts.isStalled())
-        givenUp.reject(new BackupError('unavailable', 'the repository does not respond'));
-    });
-    return Promise.race([parts.run(() => parts.open().then(work)), givenUp.promise]).finally(stopWatching);
-  }
+  const run = <T>(work: (session: BackupSession) => Promise<T>) => parts.run(() => parts.open().then(work));
+  const within = <T>(signal: AbortSignal, work: (session: BackupSession) => Promise<T>) =>
+    unlessAborted(run(work), signal, () => `the time ran out while ${progress()}`);
 
   async function captureVolumes({ volumes }: BackupSession): Promise<void> {
     const failed = await volumes.drain(() => parts.writePoint());
@@ -55,7 +55,7 @@ export function drainingWriter(parts: DrainParts): BackupWriter {
     return point.pending.length === 0 ? point : writer.copied().then(write);
   }
 
-  /** Jobs may add content while the earlier content is copied. */
+  /** Work in the background may add content while the earlier content is copied. */
   async function writeLastPoint(session: BackupSession, isFinal: boolean): Promise<Point> {
     const point = await writeWithContent(session, { isFinal });
     return point.pending.length === 0 ? point : writeLastPoint(session, isFinal);
@@ -79,13 +79,17 @@ export function drainingWriter(parts: DrainParts): BackupWriter {
       return progress();
     },
     catchUp: (signal) =>
-      watch((session) => captureVolumes(session).then(() => session.writer.copied()), signal),
+      within(signal, (session) => captureVolumes(session).then(() => session.writer.copied())),
     drain: (signal) =>
-      watch(async (session) => {
+      within(signal, async (session) => {
         // A volume that cannot be captured must not keep the objects from the repository.
-        await captureVolumes(session).finally(() => writeWithContent(session));
-      }, signal),
-    writeLastPoint: (isFinal) => watch((session) => writeLastPoint(session, isFinal)),
+        await captureVolumes(session).catch((error: unknown) =>
+          writeWithContent(session).then(() => Promise.reject(error)),
+        );
+        return { point: await writeWithContent(session), lost: session.lacksContent() ? LOST : undefined };
+      }),
+    writeLastPoint: (isFinal) => run((session) => writeLastPoint(session, isFinal)),
+    writePoint: () => run(() => parts.writePoint()),
   };
 }
 

@@ -215,6 +215,8 @@ export async function openSession(
     writer,
     volumes,
     snapshots: () => snapshots,
+    /** Whether content could not be copied for the last snapshot, or since. */
+    lacksContent: () => hasLostContent || (snapshots.at(-1)?.lost ?? 0) > 0,
 
     probe: () => repository.probe(),
 

@@ -75,6 +75,6 @@ async function waitWhile(stages: readonly string[], { data, timeout }: Options) 
 }
 
 function parseSeconds(given: string): number {
-  if (/^[1-9]\d{0,5}$/.test(given)) return Number(given);
+  if (/^[1-9]\d{0,4}$/.test(given)) return Number(given);
   throw new InvalidArgumentError('Give a number of seconds.');
 }

@@ -59,6 +59,10 @@ export class HostLink {
     return this.#link.call(name, request, deadlineMs) as Promise<HostReply<N>>;
   }
 
+  get closed(): boolean {
+    return this.#link.closed;
+  }
+
   close(): void {
     this.#link.close();
   }

@@ -108,6 +108,8 @@ export const toHsm = {
   recheckOthers: define(20, struct({ others }), empty),
   /** While the disk is low, the audit log may grow only by a daily allowance. Every change has an entry, so that bounds all files. */
   setDiskLow: define(21, struct({ isLow: flag }), empty),
+  /** While clients are paused, the HSM has no connection with one, so it acknowledges no change. */
+  pauseClients: define(22, struct({ isPaused: flag }), empty),
   /** Writes the counts of key uses and forgets every key. The process then ends. */
   stop: define(12, empty, empty),
 } as const;

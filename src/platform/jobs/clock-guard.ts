@@ -12,7 +12,7 @@
  */
 
 import { DAY_MS } from '../../core/clock.ts';
-import { ignoreConflict } from '../database/conflict.ts';
+import { ignoreConflict, retryConflicts } from '../database/conflict.ts';
 import type { Rows, RowsChange, Stored } from '../database/rows-contract.ts';
 import { settingTable, untypedTable } from '../database/table.ts';
 
@@ -117,6 +117,18 @@ export class ClockGuard {
   ): Promise<void> {
     const row = await this.#rows.get(guardTable, ROW_ID);
     await commit(guardTable.upsert(ROW_ID, row, { doubt: null, known: now }));
+  }
+
+  /** Treats the time from `since` to `now` as if the server had been off, because clients could not reach it. It can be repeated. */
+  async recordTimeOff(since: number, now: number): Promise<void> {
+    if (now - since <= DAY_MS) return;
+    await retryConflicts(async () => {
+      const row = await this.#rows.get(guardTable, ROW_ID);
+      const before = row?.value.doubt;
+      const known = Math.min(since, before?.known ?? since);
+      const doubt = { known, seen: now, ahead: Math.max(now - since, before ? aheadOf(before) : 0) };
+      await this.#rows.commit(guardTable.upsert(ROW_ID, row, { doubt, known: now }));
+    });
   }
 
   async #findJump(known: number, now: number): Promise<ClockDoubt | null> {

@@ -41,6 +41,7 @@ export async function startServices(front: JoinedFront, hsmHost: HsmHosts, local
   await countIfNew(front).catch((error: unknown) => log.warn('the ledger could not be counted', { error }));
   front.retention.isPaused = async () =>
     suspension.isAnySuspended() ||
+    base.handOver.isPaused ||
     // The journal was opened with the given retention, before the approved or shared one was known.
     live.own.journalRetentionDays !== live.current.journalRetentionDays ||
     (await base.guard.check(front.clock.now())) !== undefined;
@@ -64,7 +65,6 @@ export async function startServices(front: JoinedFront, hsmHost: HsmHosts, local
       // A former leader can no longer commit, so a new one takes over its jobs without waiting for their leases.
       owner: joined === undefined ? front.node : 'leader',
       handlers: jobsOf([...others, ...host.running]),
-      isSuspended: suspension.isSuspended,
       beforeRun: base.catchUp?.run,
       log: (event, facts) => log.warn(event, facts),
     }),
@@ -88,13 +88,15 @@ async function openBase(front: JoinedFront, suspension: Suspension, hosts: Retur
     log.warn(event, facts),
   );
   const { lastTimeFound } = audit;
-  const handOver = await HandOver.open(rows, settings.backup);
+  const handOver = await HandOver.open(rows);
   return {
     ...front,
     ...hosts,
     ...(await openPipeline(front, suspension, handOver)),
     suspension,
     handOver,
+    // No timer may run while a tenant cannot cancel it.
+    isSuspended: (account: string) => handOver.isPaused || suspension.isSuspended(account),
     erase: eraser.erase,
     erasureProblem: eraser.problem,
     guard: new ClockGuard({ rows, lastTime: () => lastTimeFound }),
@@ -135,7 +137,8 @@ function platformOf(base: Base, { mayRemove, onReady, whileLeading }: Activation
   const {
     joined,
     catchUp,
-    suspension: { isSuspended, isDrill },
+    isSuspended,
+    suspension: { isDrill },
   } = base;
   return {
     ...{ rows, clock, guard, log, engine, hsmHost, volumeHost, authorizer, audit, tree, live, closing },
