@@ -47,6 +47,9 @@ export const toAccountOfRow: Charges<{ readonly account: string }> = {
   of: ({ value: { account } }) => ({ account }),
 };
 
+/** A recount also reads forged rows, whose amounts must not make its commit fail. */
+const amountOf = (amount = 0): number => (Number.isFinite(amount) ? amount : 0);
+
 /** Returns the entry of one row, negated if `sign` is -1, or undefined if no account pays for it. */
 export function entryOf(
   table: TableName,
@@ -63,9 +66,9 @@ export function entryOf(
     table,
     rowCount: sign,
     rowBytes: sign * (ROW_OVERHEAD + Buffer.byteLength(id) + Buffer.byteLength(JSON.stringify(value))),
-    contentBytes: sign * (charge.contentBytes ?? 0),
-    provisionedBytes: sign * (charge.provisionedBytes ?? 0),
-    processes: sign * (charge.processes ?? 0),
+    contentBytes: sign * amountOf(charge.contentBytes),
+    provisionedBytes: sign * amountOf(charge.provisionedBytes),
+    processes: sign * amountOf(charge.processes),
   };
 }
 
