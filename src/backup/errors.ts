@@ -45,9 +45,8 @@ export const changedPoints = (): BackupError =>
 
 /** The repository has later points of this very server, so its data was put back, or is a copy. */
 export class RolledBackError extends BackupError {
-  /** The hash of the newest point. */
-  readonly newestPoint: string;
-  constructor(message: string, newestPoint: string) {
+  readonly newestPoint: Readonly<{ hash: string; number: number }>;
+  constructor(message: string, newestPoint: RolledBackError['newestPoint']) {
     super('behind', message);
     this.newestPoint = newestPoint;
   }

@@ -32,7 +32,7 @@ test('it is held, and one command rolls it forward', async () => {
   const first = await start();
   const credentials = await createRootKey(data);
   await first.stop();
-  await cp(data, snapshot, { recursive: true });
+  for (const copy of [snapshot, join(folder, 'diverged')]) await cp(data, copy, { recursive: true });
   const second = await start();
   const [ledger, before] = [new Ledger(), new Client(second.endpoint, credentials, 1)];
   for (const _ of [1, 2]) await ledger.round(before.kms);
@@ -53,6 +53,17 @@ test('it is held, and one command rolls it forward', async () => {
   await ledger.assertKept(kms);
   assert.equal(await (await s3.getObject(object)).Body?.transformToString(), 'content');
   assert.match((await lockholm(['status', '--data', data])).stdout, /ReplacedDataKept/);
+});
+
+test('if it has made changes of its own meanwhile, the accounts stay suspended', async () => {
+  await using started = new AsyncDisposableStack();
+  const data = join(folder, 'diverged');
+  const alone = await startProcess({ data });
+  await createRootKey(data).finally(alone.stop);
+  started.adopt(await startHeld(data, ['--backup', join(folder, 'repository')]), (open) => open.stop());
+  const { stdout, stderr } = await lockholm(['recover', '--yes', '--data', data]);
+  assert.match(stderr, /LOST: 1 changes to keys or rights.*needs a new repository/s);
+  assert.match(stdout, /later changes are lost/);
 });
 
 test('the exchange of the data continues wherever a kill has ended it', async () => {

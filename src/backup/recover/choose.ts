@@ -4,8 +4,8 @@
  */
 import { rm } from 'node:fs/promises';
 import { canonicalJson } from '../../core/canonical-json.ts';
-import { enterGate, type InsideGate } from '../../platform/database/postgres/gate.ts';
-import { breakHistory, lastRestore, recordRestore } from '../../platform/database/postgres/loader.ts';
+import { closeGate, enterGate, type InsideGate } from '../../platform/database/postgres/gate.ts';
+import { breakHistory, recordRestore } from '../../platform/database/postgres/loader.ts';
 import { choicePath, pendingRestorePath } from '../../platform/files/data-files.ts';
 import { replaceFileDurably } from '../../platform/files/durable-file.ts';
 import { sharedSettingsTable } from '../../settings/shared-row.ts';
@@ -20,6 +20,7 @@ import {
   countOpening,
   emptiedTables,
   findNewest,
+  type Outcome,
   type ReconcilerParts,
   rollPartsFor,
 } from './reconciler.ts';
@@ -42,6 +43,22 @@ export async function carryOut(choice: Choice, data: string, parts: ReconcilerPa
   await rm(choicePath(data));
 }
 
+/**
+ * Opens the gate without a comparison, because the restore will suspend all accounts. Returns undefined instead if it has
+ * been promoted already, so that a leftover file clears no hold.
+ */
+export const openForRestore = (
+  { id }: PendingRestore,
+  parts: ReconcilerParts,
+): Promise<Outcome | undefined> =>
+  enterGate(parts.database, async (inside) => {
+    const { restore } = (await readStoredState(inside, parts.postgres, parts.engine)) ?? {};
+    if (restore?.id !== id || restore.promoted === 'no')
+      return { is: 'open', head: await countOpening(inside), gap: null, isIntact: false };
+    if (!inside.head.isOpen) await closeGate(inside);
+    return undefined;
+  });
+
 async function markRestored(
   { id, way }: Choice,
   inside: InsideGate,
@@ -51,11 +68,9 @@ async function markRestored(
   const state = await readStoredState(inside, parts.postgres, parts.engine);
   if (state === undefined)
     throw new BackupError('target', 'the database is empty, so there is nothing to recover');
-  if (
-    inside.head.isOpen &&
-    (await lastRestore(inside))?.id !== id &&
-    (await readLiveNodes(inside, parts.clock.now())).length > 0
-  )
+  // The first start would take a restore with this id for complete, and suspend no account.
+  if (state.restore?.id === id) throw new BackupError('target', 'this choice was carried out before');
+  if (inside.head.isOpen && (await readLiveNodes(inside, parts.clock.now())).length > 0)
     throw new BackupError('target', 'the database has running nodes: stop them all, and wait ten seconds');
   const point = way === 'forward' ? await rollForward(state, newest, parts) : undefined;
   const [own, rolled] = [BigInt(inside.head.position), BigInt(point?.summary.position ?? 0)];
@@ -70,7 +85,8 @@ async function markRestored(
   );
   await recordRestore(inside, id);
   await acceptLostCommits(inside);
-  await countOpening(inside);
+  // The reports stay until the choice is removed, so that a repetition comes to the same result.
+  await closeGate(inside);
   return {
     ...{ format: 2, id, store: 'in-place', isRecovery: true, clusters: [], proofs: [] },
     backup: point?.summary.repository ?? '',

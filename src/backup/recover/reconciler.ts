@@ -9,7 +9,9 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Clock } from '../../core/clock.ts';
 import { CodedError, messageOf } from '../../core/errors.ts';
 import type { Log } from '../../core/log.ts';
+import { retry } from '../../core/retry.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
+import type { Gap } from '../../log/history/gaps.ts';
 import { findLoss, type History, type Loss } from '../../log/history/history.ts';
 import type { JournalStore } from '../../platform/audit/journal/store.ts';
 import { endedSealTable, leaderTable } from '../../platform/database/nodes.ts';
@@ -20,7 +22,6 @@ import {
   type GateHead,
   type InsideGate,
   inspectIfOpen,
-  type JournalEnd,
   lacksCommit,
   readGateHead,
 } from '../../platform/database/postgres/gate.ts';
@@ -33,10 +34,11 @@ import { sharedSettingsTable } from '../../settings/shared-row.ts';
 import { progressTable, segmentTable } from '../nodes/records.ts';
 import { type Archive, openPoint } from '../repository/archive.ts';
 import type { Point } from '../repository/point.ts';
-import { listNumbered, type Repository } from '../repository/repository.ts';
+import { listNumbered, type Repository, readIdentity } from '../repository/repository.ts';
 import { openAuthentic } from '../write/point-writer.ts';
 import { behindText } from '../write/session.ts';
 import type { Hold } from './hold.ts';
+import { lastEventUpTo, writePendingGap } from './pending-gap.ts';
 import { applyPoints, claimRepository, findMissed, type RollParts } from './roll-forward.ts';
 import {
   readLiveNodes,
@@ -70,9 +72,9 @@ export interface Testimony {
   readonly isContinuedBy?: (store: JournalStore) => Promise<boolean>;
 }
 
-/** `waiting`: other nodes have yet to report, or to complete a restore. `isIntact`: a running front can continue. */
+/** `waiting`: other nodes have yet to report, or to complete a restore. `isIntact`: a running front can continue. `gap` has yet to be journalled. */
 export type Outcome =
-  | { readonly is: 'open'; readonly head: GateHead; readonly isIntact: boolean }
+  | { readonly is: 'open'; readonly head: GateHead; readonly gap: Gap | null; readonly isIntact: boolean }
   | { readonly is: 'waiting' }
   | { readonly is: 'held'; readonly hold: Hold };
 
@@ -104,13 +106,16 @@ export async function findNewest(
 ): Promise<Archive<Point> | undefined> {
   if (repository === undefined) return undefined;
   const read = async () => {
+    await readIdentity(repository.files);
     const name = (await listNumbered(repository.files, 'points')).at(-1);
     return name === undefined ? undefined : openPoint(repository.files, name);
   };
-  const late = delay(hasLost ? REPOSITORY_MS.afterLoss : REPOSITORY_MS.unsuspected, undefined, {
-    ref: false,
-  }).then(() => Promise.reject(new Error('no answer')));
-  return Promise.race([read(), late]).catch((error: unknown) => {
+  const ms = hasLost ? REPOSITORY_MS.afterLoss : REPOSITORY_MS.unsuspected;
+  const deadline = performance.now() + ms;
+  const late = delay(ms, undefined, { ref: false }).then(() => Promise.reject(new Error('no answer')));
+  // The outage that has caused a failover may have hit the repository too.
+  const reading = retry(read, { isTransient: () => hasLost && performance.now() < deadline, pauseMs: 1000 });
+  return Promise.race([reading, late]).catch((error: unknown) => {
     log.warn('the database cannot be compared with the backup repository', { reason: messageOf(error) });
     return undefined;
   });
@@ -133,12 +138,9 @@ export class Reconciler {
     if ((await lastRestore(database))?.isComplete === false) return { is: 'waiting' };
     const passed = await inspectIfOpen(database, async (inside): Promise<Outcome | undefined> => {
       const state = await this.#read(inside);
-      if (state !== undefined && (await this.#findOwnLoss(state)) !== 'nothing') return undefined;
-      return {
-        is: 'open',
-        head: inside.head,
-        isIntact: state !== undefined && (await this.#isIntact(state)),
-      };
+      if (state === undefined) return this.#passEmpty(inside.head);
+      if ((await this.#findOwnLoss(state)) !== 'nothing') return undefined;
+      return { is: 'open', head: inside.head, gap: state.pendingGap, isIntact: await this.#isIntact(state) };
     });
     if (passed !== undefined) return passed;
     const reported = await enterGate(database, (inside) => this.#report(inside));
@@ -151,14 +153,21 @@ export class Reconciler {
     return readStoredState(inside, this.#parts.postgres, this.#parts.engine);
   }
 
-  /** The folder of a node that has not served may come from another database. */
-  #historyFor({ head }: InsideGate): History | undefined {
+  /** The folder of a node that has not served may come from another database. Only the log's id is authentic. */
+  #historyFor(head: GateHead, log?: string): History | undefined {
     const { history, wasServing } = this.#own;
-    return wasServing || history?.commit.id === head.id ? history : undefined;
+    return wasServing || history?.commit.id === head.id || history?.log === log ? history : undefined;
+  }
+
+  #passEmpty(head: GateHead): Outcome {
+    if (this.#historyFor(head) === undefined) return { is: 'open', head, gap: null, isIntact: false };
+    const reason =
+      'The database has no journal or no keys, although this node has seen them there. Restore a backup.';
+    return { is: 'held', hold: { reason, isNode: true } };
   }
 
   async #findOwnLoss(state: StoredState): Promise<Loss> {
-    const history = this.#historyFor(state.inside);
+    const history = this.#historyFor(state.inside.head, state.log);
     return history === undefined ? 'nothing' : findLoss(history, state);
   }
 
@@ -169,7 +178,7 @@ export class Reconciler {
     if (history === undefined || isContinuedBy === undefined || history.commit.id !== inside.head.id)
       return false;
     return (
-      inside.head.gap === null &&
+      state.pendingGap === null &&
       (gaps.at(-1)?.number ?? 0) === history.gaps &&
       (await lacksCommit(inside, history.commit, history.commit)) === false &&
       (await this.#findOwnLoss(state)) === 'nothing' &&
@@ -180,14 +189,15 @@ export class Reconciler {
   /** Leaves this node's report. Returns undefined if the repository must be asked. */
   async #report(inside: InsideGate): Promise<Outcome | undefined> {
     const state = await this.#read(inside);
-    if (state === undefined) return this.#open(inside, false);
-    const { node } = this.#own;
+    if (state === undefined) return this.#passEmpty(await countOpening(inside));
+    const { node, wasServing } = this.#own;
     const loss = await this.#findOwnLoss(state);
     if (inside.head.isOpen && loss !== 'decisions') return this.#recordLateLoss(state, loss);
     const isConfirming = await this.#isIntact(state);
-    await writeReport(inside, { node, history: this.#historyFor(inside) ?? null, isConfirming });
+    const history = this.#historyFor(inside.head, state.log) ?? null;
+    await writeReport(inside, { node, history, isConfirming, wasServing, point: null });
     const { reports, isComplete } = await this.#readReports(inside);
-    if (isComplete && reports.every((each) => each.isConfirming)) return this.#open(inside, true);
+    if (isComplete && reports.every((each) => each.isConfirming)) return this.#open(inside, null, true);
     this.#hasLost = (await reportedLosses(state)).some((each) => each !== 'nothing');
     await closeGate(inside);
     this.#arrived ??= performance.now();
@@ -202,37 +212,41 @@ export class Reconciler {
 
   /** The gate has opened without this node, which knows of more than the others did. */
   async #recordLateLoss(state: StoredState, loss: Loss): Promise<Outcome> {
-    const { inside, journal } = state;
-    const { index, from } = inside.head.resumed ?? { index: journal.size, from: journal.lastTime };
-    const end = { index, from: Math.min(from, this.#own.history?.time ?? from) };
-    if (loss === 'events') await this.#noteGap(state, end, false);
+    const { inside, journal, pendingGap } = state;
+    const { history, wasServing } = this.#own;
+    const from = loss === 'events' ? await lastEventUpTo(journal, history?.time ?? 0) : undefined;
+    const gap = from === undefined ? pendingGap : await this.#noteGap(state, from, false);
     if (loss === 'nothing') return { is: 'waiting' };
+    if (!wasServing) return { is: 'open', head: inside.head, gap, isIntact: false };
     await acceptLostCommits(inside);
-    return this.#open(inside, false);
+    return this.#open(inside, gap, false);
   }
 
   async #decide(inside: InsideGate, newest: Archive<Point> | undefined): Promise<Outcome> {
     const found = await this.#read(inside);
     // Another node may have opened the gate meanwhile.
-    if (found === undefined || inside.head.isOpen) return { is: 'waiting' };
+    if (inside.head.isOpen) return { is: 'waiting' };
+    if (found === undefined) return closeGate(inside).then(() => ({ is: 'waiting' }));
     const { reports, isComplete } = await this.#readReports(inside);
     await inside.query('SAVEPOINT compared');
-    const hold = async (held: Omit<Hold, 'isNode'>, isOfRepository = false): Promise<Outcome> => {
+    const hold = async (held: Omit<Hold, 'isNode'>, lacked?: Archive<Point>): Promise<Outcome> => {
       await inside.query('ROLLBACK TO compared');
-      await (isOfRepository ? holdForRepository : closeGate)(inside);
+      await (lacked ? holdForRepository(inside, lacked.summary.number) : closeGate(inside));
       return { is: 'held', hold: { ...held, isNode: true } };
     };
     const roll = await rollPartsFor(this.#parts, found, newest);
     const ahead = roll && (await this.#catchUp(roll));
-    if (ahead !== undefined && 'reason' in ahead) return hold(ahead, true);
-    if (roll === undefined && reports.some(({ node }) => node === REPOSITORY_REPORT))
+    if (ahead !== undefined && 'reason' in ahead) return hold(ahead, newest);
+    // An older copy of the repository must not end the hold.
+    if (reports.some(({ point }) => point !== null && point > (roll?.newest.summary.number ?? 0)))
       return hold({
-        reason: 'A node has found this database behind its backup repository, which this node cannot read.',
+        reason:
+          'A node has found this database behind a point of its backup repository that this node cannot read.',
       });
 
     const state = (ahead && (await this.#read(inside))) || found;
     const losses = await reportedLosses(state);
-    const end = ahead?.end ?? { index: state.journal.size, from: state.journal.lastTime };
+    const end = ahead?.end ?? state.journal.lastTime;
     const forward = roll && ahead && { repository: roll.path, point: roll.newest.hash };
     const isUnasked = this.#parts.repository !== undefined && roll === undefined;
     if (losses.includes('decisions')) return hold({ reason: lostDecisions(end, isUnasked), forward });
@@ -242,17 +256,18 @@ export class Reconciler {
     if (roll && ahead) {
       const claimed = await claimRepository(roll).catch(repositoryProblem);
       if (typeof claimed !== 'string')
-        return hold({ reason: `The repository cannot be claimed: ${claimed.problem}.` }, true);
+        return hold({ reason: `The repository cannot be claimed: ${claimed.problem}.` }, newest);
       await breakHistory(inside, emptiedTables(this.#parts.tables), claimed);
     }
-    if (isGap) await this.#noteGap(state, end, ahead !== undefined);
-    if (hasLost) await acceptLostCommits(inside);
-    await inside.query('UPDATE lockholm.head SET resumed = $1', [JSON.stringify(end)]);
-    return this.#open(inside, ahead === undefined && !isGap && (await this.#isIntact(state)));
+    const gap = isGap ? await this.#noteGap(state, end, ahead !== undefined) : state.pendingGap;
+    // A copy that was started with a node's folder has lost commits too, and must not get the original's hosts.
+    if (ahead !== undefined || (await reportedLosses(state, true)).some((loss) => loss !== 'nothing'))
+      await acceptLostCommits(inside);
+    return this.#open(inside, gap, gap === null && (await this.#isIntact(state)));
   }
 
   /** Applies the points that the database lacks. Returns undefined if there are none, and a hold if they must not be applied. */
-  async #catchUp(parts: RollParts): Promise<{ end: JournalEnd } | Omit<Hold, 'isNode'> | undefined> {
+  async #catchUp(parts: RollParts): Promise<{ end: number } | Omit<Hold, 'isNode'> | undefined> {
     const { newest, path } = parts;
     const behind = behindText(path, newest.summary);
     try {
@@ -270,20 +285,25 @@ export class Reconciler {
     }
   }
 
-  async #noteGap({ inside, gaps }: StoredState, end: JournalEnd, isRolledForward: boolean): Promise<void> {
-    const { gap: pending } = inside.head;
+  async #noteGap(
+    { inside, gaps, pendingGap, parts }: StoredState,
+    from: number,
+    isRolledForward: boolean,
+  ): Promise<Gap> {
+    const number = (gaps.at(-1)?.number ?? 0) + 1;
+    const pending = pendingGap?.number === number ? pendingGap : undefined;
     const gap = {
-      number: (gaps.at(-1)?.number ?? 0) + 1,
-      index: Math.min(end.index, pending?.index ?? end.index),
-      from: Math.min(end.from, pending?.from ?? end.from),
+      number,
+      from: Math.min(from, pending?.from ?? from),
       to: this.#parts.clock.now(),
       isRolledForward: isRolledForward || pending?.isRolledForward === true,
     };
-    await inside.query('UPDATE lockholm.head SET gap = $1', [JSON.stringify(gap)]);
+    await writePendingGap(inside, parts.authenticator, gap);
+    return gap;
   }
 
-  async #open(inside: InsideGate, isIntact: boolean): Promise<Outcome> {
-    return { is: 'open', head: await countOpening(inside), isIntact };
+  async #open(inside: InsideGate, gap: Gap | null, isIntact: boolean): Promise<Outcome> {
+    return { is: 'open', head: await countOpening(inside), gap, isIntact };
   }
 }
 
@@ -316,9 +336,15 @@ function repositoryProblem(error: unknown): { readonly problem: string } {
   return { problem: messageOf(error) };
 }
 
-/** Closes the gate of a database that is behind its repository. */
-export async function holdForRepository(database: Queryable): Promise<void> {
-  await writeReport(database, { node: REPOSITORY_REPORT, history: null, isConfirming: false });
+/** Closes the gate of a database that lacks the point with this number. */
+export async function holdForRepository(database: Queryable, point: number): Promise<void> {
+  await writeReport(database, {
+    node: REPOSITORY_REPORT,
+    history: null,
+    isConfirming: false,
+    wasServing: false,
+    point,
+  });
   await closeGate(database);
 }
 
@@ -333,7 +359,7 @@ export async function countOpening(inside: InsideGate): Promise<GateHead> {
 export const acceptLostCommits = (inside: InsideGate) =>
   inside.query('UPDATE lockholm.head SET accepted = accepted + 1');
 
-const lostDecisions = ({ from }: JournalEnd, isUnasked: boolean): string =>
+const lostDecisions = (from: number, isUnasked: boolean): string =>
   `The database has lost changes to keys or rights that were made after ${isoTime(from)}, as in a failover to an ` +
   'asynchronous standby. Revoked rights and disabled keys would work again. ' +
   (isUnasked

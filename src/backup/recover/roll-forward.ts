@@ -21,7 +21,7 @@ import {
 import type { LogSnapshot } from '../../platform/audit/journal/transfer.ts';
 import { type Bundle, bundleTable } from '../../platform/audit/tree-rows.ts';
 import { type Row, StoreError } from '../../platform/database/contract.ts';
-import type { InsideGate, JournalEnd } from '../../platform/database/postgres/gate.ts';
+import type { InsideGate } from '../../platform/database/postgres/gate.ts';
 import { replaceRows } from '../../platform/database/postgres/loader.ts';
 import { decodeRow } from '../../platform/database/row-content.ts';
 import type { Tables } from '../../platform/database/table.ts';
@@ -79,8 +79,8 @@ export async function findMissed(parts: RollParts): Promise<Missed> {
   return { base: point.summary, points: points.reverse() };
 }
 
-/** Applies the points, and returns where the journal then ends. Rejects with BackupError, after which nothing may be committed. */
-export async function applyPoints(parts: RollParts, { base, points }: Missed): Promise<JournalEnd> {
+/** Applies the points, and returns the time of their last entry. Rejects with BackupError, after which nothing may be committed. */
+export async function applyPoints(parts: RollParts, { base, points }: Missed): Promise<number> {
   const { inside, repository } = parts;
   const unexplained = await changedSince(parts, base);
   const journal = new JournalTail(parts, base.journal.size);
@@ -161,17 +161,17 @@ class JournalTail {
   }
 
   /** Appends the events that had no index yet, and removes the batches that they came in. */
-  async finish(unnumbered: readonly EncodedEvent[]): Promise<JournalEnd> {
+  async finish(unnumbered: readonly EncodedEvent[]): Promise<number> {
     const { size, taken, writers } = this.#parts.journal;
     if (size > this.size) throw diverged();
     for (const { id } of unnumbered) this.#waiting.delete(id);
     // A call's event can reach the standby just before the cut of a point sees it. The change of a row cannot.
     const others = [...this.#waiting.values()];
     if (others.some((event) => isRowsChanged({ ...event, index: 0 }))) throw diverged();
-    const end = { index: this.size, from: this.#stored.head.lastTime };
-    const changes = writers.finish(this.size, end.from, false);
+    const { lastTime } = this.#stored.head;
+    const changes = writers.finish(this.size, lastTime, false);
     await this.#extend({ events: [...unnumbered, ...others], taken, changes });
-    return end;
+    return lastTime;
   }
 
   async #extend(

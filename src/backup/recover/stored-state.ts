@@ -18,6 +18,7 @@ import { stateRefused } from '../../seal/domain-keys/errors.ts';
 import { decodeState, domainRow } from '../../seal/domain-keys/state-row.ts';
 import { RESTORE_ROW, type RestoreRecord, restoreTable } from '../restore/suspension.ts';
 import type { SealedSource } from '../write/source.ts';
+import { readPendingGap } from './pending-gap.ts';
 
 export interface StoredState extends StoredHistory {
   readonly inside: InsideGate;
@@ -34,6 +35,10 @@ export interface Report {
   readonly isCurrent: boolean;
   /** Whether the node ran before the gate closed, and finds everything that it has seen. */
   readonly isConfirming: boolean;
+  /** See `Testimony.wasServing`. */
+  readonly wasServing: boolean;
+  /** The number of a point of the repository that the database lacks. */
+  readonly point: number | null;
 }
 
 /** Returns undefined if no server has used the database yet. Rejects if the seal is wrong, or the journal is damaged. */
@@ -65,7 +70,7 @@ export async function readStoredState(
     source: { authenticator, domain: { inForce: await engine.call('describeDomain', {}) } },
     log: (await getIdentity(rows))?.log,
     gaps: await listGaps(rows),
-    pendingGap: inside.head.gap,
+    pendingGap: await readPendingGap(inside, authenticator),
     restore: (await rows.get(restoreTable, RESTORE_ROW))?.value,
     journal: await snapshotLog(parts),
     lacks: (commit) => lacksCommit(inside, inside.head, commit),
@@ -84,22 +89,25 @@ export async function readLiveNodes(
 
 export const readReports = (inside: InsideGate): Promise<Report[]> =>
   inside.query<Report>(
-    `SELECT node, history, made_on = pg_postmaster_start_time() AS "isCurrent", is_confirming AS "isConfirming"
+    `SELECT node, history, made_on = pg_postmaster_start_time() AS "isCurrent", is_confirming AS "isConfirming",
+       was_serving AS "wasServing", point
      FROM lockholm.report LIMIT 1000`,
   );
 
-/** Compares the history of each report with the database. */
-export async function reportedLosses(state: StoredState): Promise<readonly Loss[]> {
-  const histories = (await readReports(state.inside)).flatMap(({ history }) => history ?? []);
+/** Compares the history of each report with the database, or only those of nodes that were serving. */
+export async function reportedLosses(state: StoredState, ofServing = false): Promise<readonly Loss[]> {
+  const reports = (await readReports(state.inside)).filter(({ wasServing }) => wasServing || !ofServing);
+  const histories = reports.flatMap(({ history }) => history ?? []);
   return Array.fromAsync(histories, (history) => findLoss(history, state));
 }
 
 export const writeReport = (
   database: Queryable,
-  { node, history, isConfirming }: Omit<Report, 'isCurrent'>,
+  { node, history, isConfirming, wasServing, point }: Omit<Report, 'isCurrent'>,
 ) =>
   database.query(
-    `INSERT INTO lockholm.report VALUES ($1, DEFAULT, $2, $3)
-     ON CONFLICT (node) DO UPDATE SET made_on = DEFAULT, is_confirming = $2, history = $3`,
-    [node, isConfirming, history && JSON.stringify(history)],
+    `INSERT INTO lockholm.report VALUES ($1, DEFAULT, $2, $3, $4, $5)
+     ON CONFLICT (node) DO UPDATE SET made_on = DEFAULT, is_confirming = $2, history = $4,
+       point = greatest(lockholm.report.point, $5)`,
+    [node, isConfirming, wasServing, history && JSON.stringify(history), point],
   );

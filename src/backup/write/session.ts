@@ -127,7 +127,10 @@ export async function readOwnHead(repository: Repository, parts: SessionParts) {
     throw new BackupError('damaged', `${head.name} was written by another server: use a new repository`);
   const behind = behindText(path, head.summary);
   if (head.summary.timeline === source.timeline() && !isOfEarlierSeal(head.summary, source))
-    throw new RolledBackError(`${behind} Its data was put back, or it is a copy.`, head.hash);
+    throw new RolledBackError(`${behind} Its data was put back, or it is a copy.`, {
+      hash: head.hash,
+      number: head.summary.number,
+    });
   const keep = source.isNode ? 'run lockholm recover --keep, and ' : '';
   throw new BackupError(
     'behind',

@@ -8,11 +8,14 @@ import type { Command } from 'commander';
 import type { Choice, Hold } from '../../backup/recover/hold.ts';
 import { isReplacing, readyPath, recoveringPath } from '../../backup/recover/replace-data.ts';
 import { bucketRepository } from '../../backup/repository/bucket.ts';
+import { canonicalJson } from '../../core/canonical-json.ts';
 import { printable } from '../../core/printable.ts';
+import { isRowsChanged } from '../../platform/audit/fresh-rows/entries.ts';
 import { isBucketUrl } from '../../platform/bucket/settings.ts';
-import { choicePath, replacedPath, storePath } from '../../platform/files/data-files.ts';
+import { choicePath, pendingRestorePath, replacedPath, storePath } from '../../platform/files/data-files.ts';
 import { openDataFolder } from '../../platform/files/data-folder.ts';
 import { replaceFileDurably, syncFolder } from '../../platform/files/durable-file.ts';
+import { firstRetained, readJournal } from '../audit/journal.ts';
 import { type BackupSettings, openCipher, openClient } from '../backup/bucket.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../failure.ts';
 import { askServer, OperatorFailure } from '../operator-client.ts';
@@ -110,6 +113,15 @@ async function restoreBeside(
         'The repository is damaged, or has changed since the server was held. If the original still runs, this is a copy: ' +
           'stop it. Otherwise restart the server, and try again. Nothing was changed.',
       );
+    const undone = await countUndone(data, restored);
+    if (undone > 0) {
+      printNotice(
+        `LOST: ${undone} changes to keys or rights that this server has made, and the repository lacks. Accounts stay suspended.`,
+      );
+      process.exitCode = EXIT_INCOMPLETE;
+      const rollback = `${canonicalJson({ ...pendingRestore, newestPoint: null })}\n`;
+      await replaceFileDurably(pendingRestorePath(restored), rollback, 0o600);
+    }
     await rename(restored, readyPath(data));
   } catch (error) {
     await rm(folder, { recursive: true, force: true });
@@ -117,6 +129,15 @@ async function restoreBeside(
   }
   await syncFolder(data);
   printNotice(`The earlier data moves to ${replacedPath(data)}. Erase it once you need nothing from it.`);
+}
+
+/** A server may have served while its repository was away, or a copy has written to it. Both then have changes of their own. */
+async function countUndone(data: string, restored: string): Promise<number> {
+  const own = new Set<string>();
+  const from = await firstRetained(restored);
+  for await (const entry of readJournal(data, { from })) if (isRowsChanged(entry)) own.add(entry.id);
+  for await (const { id } of readJournal(restored)) if (own.delete(id) && own.size === 0) break;
+  return own.size;
 }
 
 /** Resolves with true when the server answers again. */

@@ -13,7 +13,6 @@ import { joinChanges, settingTable } from '../../platform/database/table.ts';
 import { isoTime } from '../../platform/service/operator/shapes.ts';
 import { commitWithEvent, type EventParts, encodeServerEvent } from '../../platform/service/server-event.ts';
 
-/** Gaps are counted from 1. Times are in milliseconds since the epoch. */
 export type Gap = PendingGap;
 
 const gapsTable = settingTable.as<{ readonly gaps: readonly Gap[] }>();
@@ -35,7 +34,7 @@ export async function recordGap(
   await retryConflicts(async () => {
     const before = await rows.get(gapsTable, GAPS_ROW);
     const { gaps = [] } = before?.value ?? {};
-    if (gaps.some((known) => known.number === number && known.to >= to)) return;
+    if (gaps.some((known) => known.number > number || (known.number === number && known.to >= to))) return;
     const copies = await Array.fromAsync(scanAll(rows, accountTable, ''), ({ value: { id } }) =>
       encodeServerEvent(events, JOURNAL_GAP, facts, [rootArn(id)], id),
     );
@@ -48,7 +47,7 @@ export async function recordGap(
       rows.commit({ ...change, event }),
     );
   });
-  await database.query('UPDATE lockholm.head SET gap = NULL WHERE gap = $1', [JSON.stringify(gap)]);
+  await database.query("UPDATE lockholm.head SET gap = NULL WHERE gap - 'mac' = $1", [JSON.stringify(gap)]);
 }
 
 /** Returns warnings for custody reports, which rely on the journal for what left the server. */

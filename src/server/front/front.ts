@@ -85,7 +85,7 @@ export class Front {
     };
     await lockRotation(waiting);
     const engines = openEngines(opening, pairs, storage);
-    const head = postgres && (await passGate({ ...waiting, ...engines }, postgres, wasServing));
+    const gap = postgres && (await passGate({ ...waiting, ...engines }, postgres, wasServing));
     await storage.checkStore();
     const unsealed = await unseal(opening, engines, storage);
     const state = await seal({ call: 'describe' });
@@ -108,10 +108,11 @@ export class Front {
     const open = { ...opening, ...storage, ...unsealed, backedUp, settings: live.current };
     closing.defer(() => saveRowStates(open));
     const joined = await joinNodes(open);
-    const history = postgres && head && (await watchGate({ ...open, joined }, postgres, head));
+    const history = postgres && (await watchGate({ ...open, joined }, postgres, gap ?? null));
     const serving = await startServices({ ...open, joined, history }, hsmHost, volumeHost).catch(
       async (error: unknown) => {
-        if (postgres && error instanceof RolledBackError) await holdForRepository(postgres.database);
+        if (postgres && error instanceof RolledBackError)
+          await holdForRepository(postgres.database, error.newestPoint.number);
         throw error;
       },
     );

@@ -6,9 +6,9 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { BackupError } from '../../backup/errors.ts';
-import { carryOut } from '../../backup/recover/choose.ts';
+import { carryOut, openForRestore } from '../../backup/recover/choose.ts';
 import { readChoice } from '../../backup/recover/hold.ts';
-import { countOpening, Reconciler, type ReconcilerParts } from '../../backup/recover/reconciler.ts';
+import { Reconciler, type ReconcilerParts } from '../../backup/recover/reconciler.ts';
 import { accessThrough, repositoryProcess } from '../../backup/repository/access.ts';
 import { readPendingRestore } from '../../backup/restore/pending-restore.ts';
 import { awaitsRestore } from '../../backup/restore/target-store.ts';
@@ -17,10 +17,9 @@ import { messageOf } from '../../core/errors.ts';
 import { isOutage } from '../../core/outage.ts';
 import { repeatSerially } from '../../core/repeat.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
-import { recordGap } from '../../log/history/gaps.ts';
+import { type Gap, recordGap } from '../../log/history/gaps.ts';
 import { NodeHistory } from '../../log/history/node-history.ts';
 import { isAlive } from '../../platform/database/nodes.ts';
-import { enterGate, type GateHead } from '../../platform/database/postgres/gate.ts';
 import type { PostgresStore } from '../../platform/database/postgres/store.ts';
 import type { CallSeal } from '../../seal/state.ts';
 import type { StartContext } from '../../settings/start-context.ts';
@@ -57,12 +56,12 @@ async function openParts(
   return { ...front, postgres, database, repository: { path: place.path, files } };
 }
 
-/** Resolves with the head when the gate is open. Until then the node waits, or is held. */
+/** Resolves when the gate is open, with the gap that has yet to be journalled. Until then the node waits, or is held. */
 export async function passGate(
   front: GateFront,
   postgres: PostgresStore,
   wasServing: boolean,
-): Promise<GateHead> {
+): Promise<Gap | null> {
   const { settings, log, node, historyFile } = front;
   await using closing = new AsyncDisposableStack();
   const parts = await openParts(front, postgres, closing);
@@ -84,15 +83,13 @@ export async function passGate(
       await waitForRestore(postgres, settings, log);
       held = closing.use(heldFront(settings, log));
     }
-    // A restore has accepted whatever was lost.
-    const outcome = (await readPendingRestore(settings.data))
-      ? ({ is: 'open', head: await enterGate(parts.database, countOpening) } as const)
-      : await reconciler.attempt();
+    const restore = await readPendingRestore(settings.data);
+    const outcome = (restore && (await openForRestore(restore, parts))) ?? (await reconciler.attempt());
     if (outcome.is === 'open') {
       postgres.gate.pass(outcome.head);
       // Until the node keeps its history, it cannot check in place.
       postgres.database.onGated = () => restart(log, 'the database has restarted while this node started');
-      return outcome.head;
+      return outcome.gap;
     }
     if (outcome.is === 'held') await held.show({ ...outcome.hold, failure });
     await delay(outcome.is === 'held' ? HELD_POLL_MS : POLL_MS);
@@ -103,7 +100,7 @@ export async function passGate(
 export async function watchGate(
   front: Omit<JoinedFront, 'history'>,
   postgres: PostgresStore,
-  { gap }: GateHead,
+  gap: Gap | null,
 ) {
   const { log, closing, rows, events, clock, joined, historyFile: file, node } = front;
   const { journal } = front.audit;

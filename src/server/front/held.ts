@@ -44,7 +44,7 @@ export function heldFront({ data, adminListen }: Settings, log: Log) {
 /** Holds a single server that is behind its repository. Resolves when the data that replaces its own is ready. */
 export async function holdSingleServer(error: RolledBackError, settings: Settings, log: Log): Promise<void> {
   await using held = heldFront(settings, log);
-  const forward = { repository: settings.backup ?? '', point: error.newestPoint };
+  const forward = { repository: settings.backup ?? '', point: error.newestPoint.hash };
   await held.show({ reason: error.message, isNode: false, forward, hasBucket: settings.objects !== null });
   while (!isReplacing(settings.data)) await delay(POLL_MS);
 }

@@ -23,15 +23,10 @@ export interface SeenCommit extends CommitMark {
   readonly accepted: number;
 }
 
-/** Events may be missing after the entry `index`, from the time `from`, in milliseconds since the epoch. */
-export interface JournalEnd {
-  readonly index: number;
-  readonly from: number;
-}
-
-/** A gap that no node has journalled yet. */
-export interface PendingGap extends JournalEnd {
+/** A time from which the journal may lack events. Gaps are counted from 1, and times are milliseconds since the epoch. */
+export interface PendingGap {
   readonly number: number;
+  readonly from: number;
   readonly to: number;
   readonly isRolledForward: boolean;
 }
@@ -42,9 +37,8 @@ export interface GateHead extends SeenCommit {
   readonly schema: number;
   /** Counts the times that the gate has opened. */
   readonly opening: number;
-  /** Where the journal ended when the gate last opened. */
-  readonly resumed: JournalEnd | null;
-  readonly gap: PendingGap | null;
+  /** A gap that no node has journalled yet. It is not verified. */
+  readonly gap: (PendingGap & { readonly mac: string }) | null;
 }
 
 /** A transaction for which the gate is open. `head` is from before that. */
@@ -52,7 +46,7 @@ export interface InsideGate extends Queryable {
   readonly head: GateHead;
 }
 
-const HEAD = `SELECT lockholm.is_open(head) AS "isOpen", id, accepted, position, mark, pruned, schema, opening, resumed, gap
+const HEAD = `SELECT lockholm.is_open(head) AS "isOpen", id, accepted, position, mark, pruned, schema, opening, gap
   FROM lockholm.head`;
 const OPEN =
   'UPDATE lockholm.head SET opened_on = pg_postmaster_start_time(), opened_as = current_database()';

@@ -57,20 +57,26 @@ BEGIN
 END $$;
 
 -- The gate: docs/formats/store-postgres.md, "The gate".
+DO $$ BEGIN
+  IF EXISTS (SELECT FROM lockholm.head WHERE lost <> '{}' OR unrecorded <> '{}') THEN
+    RAISE 'it has lost commits: settle that with the earlier release first';
+  END IF;
+END $$;
 ALTER TABLE lockholm.head
   DROP lost,
   DROP unrecorded,
   ADD opened_on timestamptz DEFAULT pg_postmaster_start_time(),
   ADD opened_as name DEFAULT current_database(),
   ADD opening integer NOT NULL DEFAULT 0,
-  ADD resumed jsonb,
   ADD gap jsonb;
 
 CREATE TABLE lockholm.report (
   node          text COLLATE "C" PRIMARY KEY,
   made_on       timestamptz NOT NULL DEFAULT pg_postmaster_start_time(),
   is_confirming boolean NOT NULL,
-  history       jsonb
+  was_serving   boolean NOT NULL,
+  history       jsonb,
+  point         float8
 );
 
 CREATE FUNCTION lockholm.is_open(latest lockholm.head) RETURNS boolean LANGUAGE sql STABLE

@@ -1,0 +1,45 @@
+/** Keeps a gap in the head until a node has journalled it. It has a MAC, or a database writer could choose its times. */
+import type { Gap } from '../../log/history/gaps.ts';
+import { entryTime } from '../../platform/audit/entry.ts';
+import { macFacts, macOf } from '../../platform/audit/journal/format.ts';
+import type { LogSnapshot } from '../../platform/audit/journal/transfer.ts';
+import type { InsideGate } from '../../platform/database/postgres/gate.ts';
+import type { RowAuthenticator } from '../../platform/database/rows-contract.ts';
+
+const MAC_MAX = 64;
+
+const factsOf = ({ number, from, to, isRolledForward }: Gap) =>
+  macFacts('log/gap', 'pending', Buffer.from(JSON.stringify([number, from, to, isRolledForward])));
+
+/** Returns null if there is none, or if it is forged. The nodes that know of a loss then note it again. */
+export async function readPendingGap(
+  { head }: InsideGate,
+  authenticator: RowAuthenticator,
+): Promise<Gap | null> {
+  if (head.gap === null) return null;
+  const { number, from, to, isRolledForward } = head.gap;
+  const gap = { number, from, to, isRolledForward };
+  const mac = Buffer.from(String(head.gap.mac), 'base64').subarray(0, MAC_MAX);
+  return mac.length > 0 && (await authenticator.verify([{ ...factsOf(gap), mac }]))[0] ? gap : null;
+}
+
+export async function writePendingGap(
+  inside: InsideGate,
+  authenticator: RowAuthenticator,
+  gap: Gap,
+): Promise<void> {
+  const mac = Buffer.from(await macOf(authenticator, factsOf(gap))).toString('base64');
+  await inside.query('UPDATE lockholm.head SET gap = $1', [JSON.stringify({ ...gap, mac })]);
+}
+
+/** Returns the time of about the last event up to `time`. Other nodes may have written on since a loss. */
+export async function lastEventUpTo(journal: LogSnapshot, time: number): Promise<number> {
+  let [low, high, found] = [journal.first, journal.size, 0];
+  while (low < high) {
+    const middle = Math.floor((low + high) / 2);
+    const { value } = await journal.read(middle)[Symbol.asyncIterator]().next();
+    if (entryTime(value) > time) high = middle;
+    else [low, found] = [middle + 1, entryTime(value)];
+  }
+  return found;
+}
