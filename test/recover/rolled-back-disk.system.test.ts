@@ -43,6 +43,7 @@ test('it is held, and one command rolls it forward', async () => {
   rmSync(data, { recursive: true });
   renameSync(snapshot, data);
 
+  await cp(repository, join(folder, 'earlier-repository'), { recursive: true });
   const files = await filesIn(repository);
   const held = started.adopt(await startHeld(data, args), (open) => open.stop());
   assert.deepEqual(await filesIn(repository), files);
@@ -60,7 +61,9 @@ test('if it has made changes of its own meanwhile, the accounts stay suspended',
   const data = join(folder, 'diverged');
   const alone = await startProcess({ data });
   await createRootKey(data).finally(alone.stop);
-  started.adopt(await startHeld(data, ['--backup', join(folder, 'repository')]), (open) => open.stop());
+  started.adopt(await startHeld(data, ['--backup', join(folder, 'earlier-repository')]), (open) =>
+    open.stop(),
+  );
   const { stdout, stderr } = await lockholm(['recover', '--yes', '--data', data]);
   assert.match(stderr, /LOST: 1 changes to keys or rights.*needs a new repository/s);
   assert.match(stdout, /later changes are lost/);

@@ -62,15 +62,11 @@ export async function startSite(started: AsyncDisposableStack, count: number, ha
       await standby.stop();
       return standby;
     },
-    /** Like `failOver`, for a standby that has been promoted. */
-    async leadTo(standby: TestPostgres): Promise<void> {
-      await primary.destroy();
-      primary = standby;
-    },
     /** Ends the primary as in a crash, and leads the nodes to the standby. */
-    async failOver(standby: TestPostgres): Promise<void> {
+    async failOver(standby: TestPostgres, beforeNodes?: () => Promise<unknown>): Promise<void> {
       await primary.destroy();
       await promote(standby);
+      await beforeNodes?.();
       primary = standby;
     },
   };

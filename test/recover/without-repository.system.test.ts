@@ -30,14 +30,18 @@ test('if only events were lost, the node serves again and records a gap in every
   await encrypt();
   // A writer of the database can neither hide the gap, nor choose its times.
   const forged = { number: 1, from: Date.now(), to: Date.now(), isRolledForward: true, mac: 'AAAA' };
-  await site.promote(standby);
-  await sql(standby.url, 'UPDATE lockholm.head SET gap = $1', [JSON.stringify(forged)]);
   const failed = Date.now();
-  await site.leadTo(standby);
+  await site.failOver(standby, () =>
+    sql(standby.url, 'UPDATE lockholm.head SET gap = $1', [JSON.stringify(forged)]),
+  );
   await untilRecovered([node], failed);
   await encrypt();
   const events = (await run('audit', 'tail', '--json', '--event', 'JournalGap')).stdout.trim().split('\n');
-  assert.equal(events.filter((line) => line.includes('"rolledForward":false')).length, 2);
+  assert.equal(
+    events.filter((line) => line.includes('"rolledForward":false')).length,
+    2,
+    events.join() + node.logged(),
+  );
   assert.equal(events.filter((line) => line.includes('arn:aws:iam::000000000000:root')).length, 1);
   const { stdout } = await run('status');
   assert.match(stdout, /JournalGap \(warning\)/);
