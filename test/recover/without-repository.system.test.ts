@@ -37,11 +37,7 @@ test('if only events were lost, the node serves again and records a gap in every
   await untilRecovered([node], failed);
   await encrypt();
   const events = (await run('audit', 'tail', '--json', '--event', 'JournalGap')).stdout.trim().split('\n');
-  assert.equal(
-    events.filter((line) => line.includes('"rolledForward":false')).length,
-    2,
-    events.join() + node.logged(),
-  );
+  assert.equal(events.filter((line) => line.includes('"rolledForward":false')).length, 2);
   assert.equal(events.filter((line) => line.includes('arn:aws:iam::000000000000:root')).length, 1);
   const { stdout } = await run('status');
   assert.match(stdout, /JournalGap \(warning\)/);
