@@ -4,6 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { randomInt } from 'node:crypto';
+import { readdirSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { callOperator } from '../../src/cli/operator-client.ts';
@@ -96,7 +97,34 @@ test('a kill at each stage of rolling forward is survived', async () => {
   await succeeds('backup', 'restore', site.repository, '--data', join(site.folder, 'restored'));
 });
 
+test('a failover that loses only events needs no person, although the repository is away', async () => {
+  await ledger.round(kms);
+  const standby = await site.laggingStandby();
+  await kms.listKeys({});
+  const points = () => readdirSync(join(site.repository, 'points')).length;
+  // The first of these points may have been cut before the call.
+  for (const _ of [1, 2]) {
+    const before = points();
+    await until('a point is written', () => kms.listKeys({}).then(() => points() > before));
+  }
+  renameSync(site.repository, `${site.repository}-away`);
+  await site.failOver(standby);
+  await until('the node serves', () => kms.listKeys({}).catch(() => false));
+  const returned = Date.now();
+  renameSync(`${site.repository}-away`, site.repository);
+  await untilRecovered([first], returned);
+  await until('keys are created', () =>
+    ledger.round(kms).then(
+      () => true,
+      () => false,
+    ),
+  );
+  await ledger.assertKept(kms);
+  await succeeds('backup', 'restore', site.repository, '--data', join(site.folder, 'restored-again'));
+});
+
 test('a copy that is started by mistake is held, and the original continues its repository', async () => {
+  const logged = first.logged().length;
   const database = await site.laggingStandby();
   await site.promote(database);
   await ledger.round(kms);
@@ -105,7 +133,7 @@ test('a copy that is started by mistake is held, and the original continues its 
   assert.match(asked.stdout, /behind its backup repository.*is a copy/s);
   assert.equal(asked.code, 1);
   await ledger.round(kms);
-  assert.doesNotMatch(first.logged(), /behind its backup repository/);
+  assert.doesNotMatch(first.logged().slice(logged), /behind its backup repository/);
 });
 
 test('points of a writer that no running node has seen are applied only by lockholm recover', async () => {

@@ -15,15 +15,8 @@ import type { Archive } from '../repository/archive.ts';
 import type { Point } from '../repository/point.ts';
 import type { PendingRestore } from '../restore/pending-restore.ts';
 import type { Choice } from './hold.ts';
-import {
-  acceptLostCommits,
-  countOpening,
-  emptiedTables,
-  findNewest,
-  type Outcome,
-  type ReconcilerParts,
-  rollPartsFor,
-} from './reconciler.ts';
+import { findNewest, type ReconcilerParts, rollPartsFor } from './newest-point.ts';
+import { acceptLostCommits, countOpening, emptiedTables, type Outcome } from './reconciler.ts';
 import { applyPoints, findMissed } from './roll-forward.ts';
 import { readLiveNodes, readStoredState, reportedLosses, type StoredState } from './stored-state.ts';
 

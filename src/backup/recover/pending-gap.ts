@@ -1,15 +1,17 @@
 /** Keeps a gap in the head until a node has journalled it. It has a MAC, or a database writer could choose its times. */
 import type { Gap } from '../../log/history/gaps.ts';
+import type { StoredHistory } from '../../log/history/history.ts';
 import { entryTime } from '../../platform/audit/entry.ts';
 import { macFacts, macOf } from '../../platform/audit/journal/format.ts';
+import type { LogParts } from '../../platform/audit/journal/head.ts';
 import type { LogSnapshot } from '../../platform/audit/journal/transfer.ts';
 import type { InsideGate } from '../../platform/database/postgres/gate.ts';
 import type { RowAuthenticator } from '../../platform/database/rows-contract.ts';
 
 const MAC_MAX = 64;
 
-const factsOf = ({ number, from, to, isRolledForward }: Gap) =>
-  macFacts('log/gap', 'pending', Buffer.from(JSON.stringify([number, from, to, isRolledForward])));
+const factsOf = ({ number, from, to, isRolledForward, leaves }: Gap) =>
+  macFacts('log/gap', 'pending', Buffer.from(JSON.stringify([number, from, to, isRolledForward, leaves])));
 
 /** Returns null if there is none, or if it is forged. The nodes that know of a loss then note it again. */
 export async function readPendingGap(
@@ -17,19 +19,34 @@ export async function readPendingGap(
   authenticator: RowAuthenticator,
 ): Promise<Gap | null> {
   if (head.gap === null) return null;
-  const { number, from, to, isRolledForward } = head.gap;
-  const gap = { number, from, to, isRolledForward };
+  const { number, from, to, isRolledForward, leaves } = head.gap;
+  const gap = { number, from, to, isRolledForward, ...(leaves !== undefined && { leaves }) };
   const mac = Buffer.from(String(head.gap.mac), 'base64').subarray(0, MAC_MAX);
   return mac.length > 0 && (await authenticator.verify([{ ...factsOf(gap), mac }]))[0] ? gap : null;
 }
 
-export async function writePendingGap(
-  inside: InsideGate,
-  authenticator: RowAuthenticator,
-  gap: Gap,
-): Promise<void> {
-  const mac = Buffer.from(await macOf(authenticator, factsOf(gap))).toString('base64');
+/** Stores a gap up to `to`, or widens the one that is pending, and returns it. */
+export async function noteGap(
+  {
+    inside,
+    gaps,
+    pendingGap,
+    parts,
+  }: StoredHistory & { readonly inside: InsideGate; readonly parts: LogParts },
+  found: Omit<Gap, 'number'>,
+): Promise<Gap> {
+  const number = (gaps.at(-1)?.number ?? 0) + 1;
+  const pending = pendingGap?.number === number ? pendingGap : found;
+  const gap = {
+    ...pending,
+    ...found,
+    number,
+    from: Math.min(found.from, pending.from),
+    isRolledForward: found.isRolledForward || pending.isRolledForward,
+  };
+  const mac = Buffer.from(await macOf(parts.authenticator, factsOf(gap))).toString('base64');
   await inside.query('UPDATE lockholm.head SET gap = $1', [JSON.stringify({ ...gap, mac })]);
+  return gap;
 }
 
 /** Returns the time of about the last event up to `time`. Other nodes may have written on since a loss. */

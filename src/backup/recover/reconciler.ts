@@ -5,17 +5,11 @@
  * at once. Otherwise the repository is asked, and the database is rolled forward if that is ahead. What is still missing
  * then decides: lost events become a gap, and a lost change to a key or a right holds the server.
  */
-import { setTimeout as delay } from 'node:timers/promises';
-import type { Clock } from '../../core/clock.ts';
-import { CodedError, messageOf } from '../../core/errors.ts';
-import type { Log } from '../../core/log.ts';
-import { retry } from '../../core/retry.ts';
-import type { Engine } from '../../engine/protocol/messages.ts';
 import type { Gap } from '../../log/history/gaps.ts';
 import { findLoss, type History, type Loss } from '../../log/history/history.ts';
 import type { JournalStore } from '../../platform/audit/journal/store.ts';
-import { endedSealTable, leaderTable } from '../../platform/database/nodes.ts';
-import type { Database, Queryable } from '../../platform/database/postgres/database.ts';
+import { endedSealTable, leaderTable, nodeTable } from '../../platform/database/nodes.ts';
+import type { Queryable } from '../../platform/database/postgres/database.ts';
 import {
   closeGate,
   enterGate,
@@ -26,20 +20,26 @@ import {
   readGateHead,
 } from '../../platform/database/postgres/gate.ts';
 import { breakHistory, lastRestore } from '../../platform/database/postgres/loader.ts';
-import type { PostgresStore } from '../../platform/database/postgres/store.ts';
 import type { Table, Tables } from '../../platform/database/table.ts';
 import { isoTime } from '../../platform/service/operator/shapes.ts';
 import { claimTable } from '../../services/s3/index.ts';
 import { sharedSettingsTable } from '../../settings/shared-row.ts';
 import { progressTable, segmentTable } from '../nodes/records.ts';
-import { type Archive, openPoint } from '../repository/archive.ts';
+import type { Archive } from '../repository/archive.ts';
 import type { Point } from '../repository/point.ts';
-import { listNumbered, type Repository, readIdentity } from '../repository/repository.ts';
-import { openAuthentic } from '../write/point-writer.ts';
 import { behindText } from '../write/session.ts';
 import type { Hold } from './hold.ts';
-import { lastEventUpTo, writePendingGap } from './pending-gap.ts';
-import { applyPoints, claimRepository, findMissed, type RollParts } from './roll-forward.ts';
+import { findNewest, type ReconcilerParts, repositoryProblem, rollPartsFor } from './newest-point.ts';
+import { lastEventUpTo, noteGap } from './pending-gap.ts';
+import {
+  applyPoints,
+  claimRepository,
+  DivergedError,
+  findMissed,
+  mayLeave,
+  POSITION_LEAP,
+  type RollParts,
+} from './roll-forward.ts';
 import {
   readLiveNodes,
   readReports,
@@ -48,17 +48,6 @@ import {
   type StoredState,
   writeReport,
 } from './stored-state.ts';
-
-export interface ReconcilerParts {
-  readonly postgres: PostgresStore;
-  /** Its statements MUST NOT wait for this check. */
-  readonly database: Database;
-  readonly engine: Engine;
-  readonly tables: Tables;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly repository: { readonly path: string; readonly files: Repository } | undefined;
-}
 
 /** What one node knows when it comes to the gate. */
 export interface Testimony {
@@ -80,8 +69,6 @@ export type Outcome =
 
 /** A running node reaches the gate within a second. One that comes later can still close it again. */
 const REPORTS_MS = 2000;
-/** Once a loss is known, the repository is probably ahead, and opening without it would make the two diverge. */
-const REPOSITORY_MS = { unsuspected: 10_000, afterLoss: 30_000 };
 /** The name of the report that records a hold because of the repository, so that a node without one is held too. */
 const REPOSITORY_REPORT = 'repository';
 
@@ -98,28 +85,6 @@ const KEPT: readonly Table<object>[] = [
 /** Returns the tables that no backup has, and whose rows do not fit a later state. */
 export const emptiedTables = ({ allTables }: Tables): readonly string[] =>
   allTables.filter((table) => table.backup === 'never' && !KEPT.includes(table)).map(({ name }) => name);
-
-/** Returns the newest point, which is not authenticated yet, or undefined if the repository has none or does not answer in time. */
-export async function findNewest(
-  { repository, log }: ReconcilerParts,
-  hasLost: boolean,
-): Promise<Archive<Point> | undefined> {
-  if (repository === undefined) return undefined;
-  const read = async () => {
-    await readIdentity(repository.files);
-    const name = (await listNumbered(repository.files, 'points')).at(-1);
-    return name === undefined ? undefined : openPoint(repository.files, name);
-  };
-  const ms = hasLost ? REPOSITORY_MS.afterLoss : REPOSITORY_MS.unsuspected;
-  const deadline = performance.now() + ms;
-  const late = delay(ms, undefined, { ref: false }).then(() => Promise.reject(new Error('no answer')));
-  // The outage that has caused a failover may have hit the repository too.
-  const reading = retry(read, { isTransient: () => hasLost && performance.now() < deadline, pauseMs: 1000 });
-  return Promise.race([reading, late]).catch((error: unknown) => {
-    log.warn('the database cannot be compared with the backup repository', { reason: messageOf(error) });
-    return undefined;
-  });
-}
 
 /** One node's passage of the gate. Call `attempt` until the gate is open. */
 export class Reconciler {
@@ -215,7 +180,10 @@ export class Reconciler {
     const { inside, journal, pendingGap } = state;
     const { history, wasServing } = this.#own;
     const from = loss === 'events' ? await lastEventUpTo(journal, history?.time ?? 0) : undefined;
-    const gap = from === undefined ? pendingGap : await this.#noteGap(state, from, false);
+    const gap =
+      from === undefined
+        ? pendingGap
+        : await noteGap(state, { from, to: this.#parts.clock.now(), isRolledForward: false });
     if (loss === 'nothing') return { is: 'waiting' };
     if (!wasServing) return { is: 'open', head: inside.head, gap, isIntact: false };
     await acceptLostCommits(inside);
@@ -253,13 +221,26 @@ export class Reconciler {
     const hasLost = ahead !== undefined || losses.some((loss) => loss !== 'nothing');
     // A node that has not reported may have answered calls in the lost time.
     const isGap = ahead !== undefined || losses.includes('events') || (hasLost && !isComplete);
-    if (roll && ahead) {
+    if (roll && ahead?.leaves) {
+      // The feed then begins after that point, so the next one has all rows.
+      const position = [inside.head, roll.newest.summary]
+        .map((each) => BigInt(each.position))
+        .reduce((a, b) => (a > b ? a : b));
+      await breakHistory(inside, [nodeTable.name], String(position + POSITION_LEAP));
+    } else if (roll && ahead) {
       const claimed = await claimRepository(roll).catch(repositoryProblem);
       if (typeof claimed !== 'string')
         return hold({ reason: `The repository cannot be claimed: ${claimed.problem}.` }, newest);
       await breakHistory(inside, emptiedTables(this.#parts.tables), claimed);
     }
-    const gap = isGap ? await this.#noteGap(state, end, ahead !== undefined) : state.pendingGap;
+    const isRolledForward = ahead !== undefined && ahead.leaves === undefined;
+    const facts = {
+      isRolledForward,
+      from: end,
+      to: this.#parts.clock.now(),
+      ...(ahead?.leaves && { leaves: ahead.leaves }),
+    };
+    const gap = isGap ? await noteGap(state, facts) : state.pendingGap;
     // A copy that was started with a node's folder has lost commits too, and must not get the original's hosts.
     if (ahead !== undefined || (await reportedLosses(state, true)).some((loss) => loss !== 'nothing'))
       await acceptLostCommits(inside);
@@ -267,7 +248,9 @@ export class Reconciler {
   }
 
   /** Applies the points that the database lacks. Returns undefined if there are none, and a hold if they must not be applied. */
-  async #catchUp(parts: RollParts): Promise<{ end: number } | Omit<Hold, 'isNode'> | undefined> {
+  async #catchUp(
+    parts: RollParts,
+  ): Promise<{ end: number; leaves?: string } | Omit<Hold, 'isNode'> | undefined> {
     const { newest, path } = parts;
     const behind = behindText(path, newest.summary);
     try {
@@ -276,64 +259,28 @@ export class Reconciler {
       // A copy of the database has the seal too, and its deletions must never reach the original.
       const { wasServing, nodes } = this.#own;
       if (wasServing && missed.points.every(({ summary }) => nodes.includes(summary.writer ?? '')))
-        return { end: await applyPoints(parts, missed) };
+        return await applyPoints(parts, missed).then(
+          (end) => ({ end }),
+          async (error: unknown) => {
+            // The gate has opened while the repository was away. If only events were lost, the database is right.
+            if (!(error instanceof DivergedError && (await mayLeave(parts, missed)))) throw error;
+            await parts.inside.query('ROLLBACK TO compared');
+            return { end: missed.base.time, leaves: newest.hash };
+          },
+        );
       const reason = `${behind} No running node can tell whether its database was put back, or is a copy.`;
       return { reason, forward: { repository: path, point: newest.hash } };
     } catch (error) {
       const { problem } = repositoryProblem(error);
-      return { reason: `${behind} It cannot be rolled forward: ${problem}. A restore would lose the least.` };
+      const advice =
+        error instanceof DivergedError ? 'A restore would undo those.' : 'A restore would lose the least.';
+      return { reason: `${behind} It cannot be rolled forward: ${problem}. ${advice}` };
     }
-  }
-
-  async #noteGap(
-    { inside, gaps, pendingGap, parts }: StoredState,
-    from: number,
-    isRolledForward: boolean,
-  ): Promise<Gap> {
-    const number = (gaps.at(-1)?.number ?? 0) + 1;
-    const pending = pendingGap?.number === number ? pendingGap : undefined;
-    const gap = {
-      number,
-      from: Math.min(from, pending?.from ?? from),
-      to: this.#parts.clock.now(),
-      isRolledForward: isRolledForward || pending?.isRolledForward === true,
-    };
-    await writePendingGap(inside, parts.authenticator, gap);
-    return gap;
   }
 
   async #open(inside: InsideGate, gap: Gap | null, isIntact: boolean): Promise<Outcome> {
     return { is: 'open', head: await countOpening(inside), gap, isIntact };
   }
-}
-
-/** Returns undefined unless the point is one of this server's own, and the server is no drill. The backup reports the rest. */
-export async function rollPartsFor(
-  { repository, tables }: ReconcilerParts,
-  { inside, source, parts, journal, restore }: StoredState,
-  newest: Archive<Point> | undefined,
-): Promise<RollParts | undefined> {
-  if (repository === undefined || newest === undefined || restore?.promoted === 'no') return undefined;
-  const authentic = await openAuthentic<Point>(repository.files, newest.name, source).catch(
-    (error: unknown) => void repositoryProblem(error),
-  );
-  if (authentic?.hash !== newest.hash || newest.summary.timeline !== (restore?.id ?? '')) return undefined;
-  return {
-    inside,
-    repository: repository.files,
-    path: repository.path,
-    newest,
-    source,
-    tables,
-    log: parts,
-    journal,
-  };
-}
-
-/** Rethrows an error of the database, its journal or an engine. Any other is the repository's, which the next attempt asks again. */
-function repositoryProblem(error: unknown): { readonly problem: string } {
-  if (error instanceof CodedError) throw error;
-  return { problem: messageOf(error) };
 }
 
 /** Closes the gate of a database that lacks the point with this number. */

@@ -29,7 +29,7 @@ import { TILES_FOLDER } from '../../platform/files/data-files.ts';
 import { BackupError, ignoreDamage } from '../errors.ts';
 import { type Archive, ArchiveWriter, readRecords } from '../repository/archive.ts';
 import { readCopy } from '../repository/copies.ts';
-import { outlineOf, type Point, rowOfRecord } from '../repository/point.ts';
+import { outlineOf, type Point, type RecordHead, rowOfRecord } from '../repository/point.ts';
 import { copyName, endName, pointName, putFile, type Repository } from '../repository/repository.ts';
 import { openAuthentic } from '../write/point-writer.ts';
 import { hasPoint } from '../write/session.ts';
@@ -56,10 +56,15 @@ export interface Missed {
 
 const PAGE_ROWS = 500;
 /** A former primary does not reach the position of a claim, so its leader finds itself behind. */
-const POSITION_LEAP = 1_000_000_000n;
+export const POSITION_LEAP = 1_000_000_000n;
 
 const cannot = (why: string): BackupError => new BackupError('behind', why);
-const diverged = (): BackupError => cannot('the database has changes that the repository lacks');
+/** The database has continued from before the newest point. */
+export class DivergedError extends BackupError {
+  constructor() {
+    super('behind', 'the database has changes that the repository lacks');
+  }
+}
 
 /** Returns the points that the database lacks, oldest first. Rejects with BackupError. */
 export async function findMissed(parts: RollParts): Promise<Missed> {
@@ -93,8 +98,7 @@ export async function applyPoints(parts: RollParts, { base, points }: Missed): P
       if (head[0] === 'row') {
         unexplained.delete(`${head[1]} ${head[2]}`);
         if (rows.push(rowOfRecord(head, body)) === PAGE_ROWS) await putRows(parts, rows.splice(0));
-      } else if (head[0] === 'outbox')
-        unnumbered.push({ id: head[1], envelope: body.subarray(0, head[2]), body: body.subarray(head[2]) });
+      } else if (head[0] === 'outbox') unnumbered.push(eventOfRecord(head, body));
       // The writer follows each range of a segment's log with that of its bodies. Offset 0 has the headers.
       else if (head[0] !== 'range') continue;
       else if (head[2] === 0) journal.beginSegment();
@@ -104,9 +108,40 @@ export async function applyPoints(parts: RollParts, { base, points }: Missed): P
     await putRows(parts, rows);
     if (journal.size !== point.summary.journal.size) throw cannot(`${point.name} lacks entries`);
   }
-  if (unexplained.size > 0 || BigInt(base.position) < BigInt(inside.head.pruned)) throw diverged();
+  if (unexplained.size > 0 || BigInt(base.position) < BigInt(inside.head.pruned)) throw new DivergedError();
   return journal.finish(unnumbered);
 }
+
+/**
+ * Whether the points may be left behind: the database has their every change to a key or a right, and no other database
+ * has claimed the repository among them. Rejects with BackupError.
+ */
+export async function mayLeave(
+  { repository, journal }: RollParts,
+  { base, points }: Missed,
+): Promise<boolean> {
+  if (points.some(({ summary }) => BigInt(summary.position) - BigInt(base.position) >= POSITION_LEAP))
+    return false;
+  const missing = new Set<string>();
+  const note = (event: EncodedEvent) => isRowsChanged({ ...event, index: 0 }) && missing.add(event.id);
+  for (const point of points) {
+    let envelopes: Buffer | undefined;
+    for await (const [head, body] of readRecords(repository, point))
+      if (head[0] === 'outbox') note(eventOfRecord(head, body));
+      else if (head[0] !== 'range' || head[2] === 0) continue;
+      else if (head[1].endsWith('.log')) envelopes = body;
+      else decodeRecords(envelopes, body).forEach(note);
+  }
+  for (const { id } of journal.unnumbered) missing.delete(id);
+  for await (const { id } of journal.read(base.journal.size, 'own')) missing.delete(id);
+  return missing.size === 0;
+}
+
+const eventOfRecord = ([, id, size]: Extract<RecordHead, { 0: 'outbox' }>, bytes: Buffer): EncodedEvent => ({
+  id,
+  envelope: bytes.subarray(0, size),
+  body: bytes.subarray(size),
+});
 
 /** Returns the rows that belong in a backup, and have changed in the database after a point. */
 async function changedSince({ inside, tables }: RollParts, { position }: Point): Promise<Set<string>> {
@@ -154,7 +189,8 @@ class JournalTail {
     const { journal } = this.#parts;
     const known = Math.min(events.length, Math.max(0, journal.size - this.size));
     const last = events[known - 1];
-    if (last !== undefined && (await eventAt(journal, this.size + known - 1)) !== last.id) throw diverged();
+    if (last !== undefined && (await eventAt(journal, this.size + known - 1)) !== last.id)
+      throw new DivergedError();
     this.size += events.length;
     for (const { id } of events) this.#waiting.delete(id);
     if (known < events.length) await this.#extend({ events: events.slice(known) });
@@ -163,11 +199,11 @@ class JournalTail {
   /** Appends the events that had no index yet, and removes the batches that they came in. */
   async finish(unnumbered: readonly EncodedEvent[]): Promise<number> {
     const { size, taken, writers } = this.#parts.journal;
-    if (size > this.size) throw diverged();
+    if (size > this.size) throw new DivergedError();
     for (const { id } of unnumbered) this.#waiting.delete(id);
     // A call's event can reach the standby just before the cut of a point sees it. The change of a row cannot.
     const others = [...this.#waiting.values()];
-    if (others.some((event) => isRowsChanged({ ...event, index: 0 }))) throw diverged();
+    if (others.some((event) => isRowsChanged({ ...event, index: 0 }))) throw new DivergedError();
     const { lastTime } = this.#stored.head;
     const changes = writers.finish(this.size, lastTime, false);
     await this.#extend({ events: [...unnumbered, ...others], taken, changes });

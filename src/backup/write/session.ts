@@ -3,6 +3,7 @@
 import { DAY_MS } from '../../core/clock.ts';
 import { assertDefined } from '../../core/ids.ts';
 import { printable } from '../../core/printable.ts';
+import { listGaps } from '../../log/history/gaps.ts';
 import type { LogSnapshot } from '../../platform/audit/journal/transfer.ts';
 import type { ClockGuard } from '../../platform/jobs/clock-guard.ts';
 import { isoTime } from '../../platform/service/operator/shapes.ts';
@@ -69,7 +70,7 @@ async function awaitsNewSeal(id: string, { rows, domain }: BackupSource): Promis
   return record !== undefined && (record.value.seal ?? 1) < sealGeneration;
 }
 
-/** Whether this server once had the state of the point. */
+/** Whether this server once had the state of the point, or has recorded a gap for it. */
 async function isOwnPast(
   repository: Repository,
   head: Archive<Point>,
@@ -78,7 +79,8 @@ async function isOwnPast(
   if (head.summary.timeline !== source.timeline()) return head.hash === continues();
   const position = await source.store.position();
   await source.journal.catchUp();
-  return hasPoint(repository, head, position, source.journal);
+  if (await hasPoint(repository, head, position, source.journal)) return true;
+  return source.isNode && (await listGaps(source.rows)).some(({ leaves }) => leaves === head.hash);
 }
 
 /** Whether a store at this position, with this journal, has everything that a point of its timeline has. */

@@ -16,7 +16,7 @@ import { NodeCommits } from '../../backup/nodes/node-commits.ts';
 import { replaceData } from '../../backup/recover/replace-data.ts';
 import { CommitTracker } from '../../backup/write/commit-tracker.ts';
 import { refuseEarlierRows } from '../../convert/earlier-rows.ts';
-import { convertTreeHeads } from '../../convert/tree-heads.ts';
+import { checkLastCommit, convertTreeHeads } from '../../convert/tree-heads.ts';
 import { assertDefined, HOME_REGION } from '../../core/ids.ts';
 import { HistoryFile } from '../../log/history/history-file.ts';
 import { offerJournal } from '../../log/journal-token.ts';
@@ -73,6 +73,7 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
   /** A node calls this once it has passed the gate. */
   const checkStore = async (): Promise<void> => {
     if (postgres !== undefined) await refuseEarlierRows(postgres, 'the database');
+    if (postgres !== undefined) await checkLastCommit(data, postgres.gate);
     await requireStateOfJournal(journalStore, database);
   };
   const journalOperation = postgres && (await offerJournal(journal, data, closing));

@@ -29,6 +29,8 @@ export interface PendingGap {
   readonly from: number;
   readonly to: number;
   readonly isRolledForward: boolean;
+  /** The hash of a point that the repository continues after, although the database lacks some of its events. */
+  readonly leaves?: string | undefined;
 }
 
 export interface GateHead extends SeenCommit {
