@@ -65,7 +65,8 @@ test('if it has made changes of its own meanwhile, the accounts stay suspended',
     open.stop(),
   );
   const { stdout, stderr } = await lockholm(['recover', '--yes', '--data', data]);
-  assert.match(stderr, /LOST: 1 changes to keys or rights.*needs a new repository/s);
+  // A slow start may also have created the log's ids.
+  assert.match(stderr, /LOST: [12] changes to keys or rights.*needs a new repository/s);
   assert.match(stdout, /later changes are lost/);
 });
 
