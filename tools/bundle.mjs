@@ -2,6 +2,7 @@
  * node tools/bundle.mjs <folder> [module]: bundles each program of src/ with its libraries. Common modules go to `shared/`.
  * Unbundled, a server spends most of its startup time loading a thousand modules. Tests name a module to add to the front.
  */
+import { basename } from 'node:path';
 import { rolldown } from 'rolldown';
 import { programs } from '../src/core/program-file.ts';
 import { inRoot } from './project.mjs';
@@ -27,12 +28,28 @@ const awsModules = {
   },
 };
 
+/**
+ * When an ES module imports one of Node's modules, Node reads all its properties, also those that load more code on first
+ * use. For `node:http` that is its WebSocket client, which no command needs. CommonJS reads them on demand.
+ */
+const lazyBuiltins = {
+  name: 'lazy-builtins',
+  resolveId: {
+    filter: { id: /^node:(http|util)$/ },
+    handler: (id) => `\0builtin/${id.slice('node:'.length)}.cjs`,
+  },
+  load: {
+    filter: { id: /^\0builtin\// },
+    handler: (id) => `module.exports = process.getBuiltinModule('node:${basename(id, '.cjs')}');`,
+  },
+};
+
 const bundle = async (names, codeSplitting) => {
   const input = Object.fromEntries(names.map((program) => [program, inRoot('src', `${program}.ts`)]));
   const sources = await rolldown({
     input,
     platform: 'node',
-    plugins: [awsModules, ...(frontModule ? [addToFront] : [])],
+    plugins: [awsModules, lazyBuiltins, ...(frontModule ? [addToFront] : [])],
   });
   await sources.write({
     dir,
