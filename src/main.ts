@@ -44,8 +44,12 @@ const flags = settingRows.filter(isFlag);
 const backupSettings: BackupSettings = {
   flags,
   seal: (given) => settingsFor(given).seal,
-  requireSealOpens: async (given, point) =>
-    (await import('./seal/supervisor/restore-check.ts')).requireSealOpens(settingsFor(given).seal, point),
+  requireSealOpens: async (given, point, findShares) =>
+    (await import('./seal/supervisor/restore-check.ts')).requireSealOpens(
+      serverSettingsFor(given),
+      point,
+      findShares,
+    ),
   store: settingsFor,
   bucket: (given, backup) => assertDefined(backupBucket(settingsFor({ ...given, backup })), 'bucket'),
   key: async (given, findShares) =>

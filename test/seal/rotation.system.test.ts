@@ -149,6 +149,12 @@ test('the repository continues, and each point opens with the seal of its time',
     await assert.rejects(start(other), /not the one that this database was made with/);
     await (await start(seal)).stop();
   }
+  // This seal is of the right generation, and has no file slot.
+  const program = ['--seal-command', `echo ${'ab'.repeat(32)}`];
+  assert.equal((await lockholm(['seal', 'create', path('by-program'), ...program])).code, 0);
+  const from = [path('repo'), '--at', new Date(before).toISOString(), '--seal', path('by-program')];
+  const refused = await lockholm(['backup', 'restore', ...from, '--data', path('typo'), ...program]);
+  assert.match(refused.stderr, /does not open the point/);
   assert.equal((await lockholm(['backup', 'verify', path('repo')])).code, 0);
   await site.operator('PruneBackup');
   await assert.rejects(site.restore('pruned', before), /no point/);

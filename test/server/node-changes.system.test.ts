@@ -11,7 +11,7 @@ import { callOperator } from '../../src/cli/operator-client.ts';
 import { FIRST_ACCOUNT as AccountId } from '../../src/core/ids.ts';
 import { until } from '../backup/site.ts';
 import { lockholm } from '../support/command-line.ts';
-import { establishCustodians, runApproved } from '../support/custodians.ts';
+import { approvedRequest, establishCustodians, runApproved, runFile } from '../support/custodians.ts';
 import { createRootKey } from '../support/nodes.ts';
 import { sql, startPostgres } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
@@ -105,6 +105,13 @@ test('a setting waits for the custodians on every node, and their approval holds
   await establishCustodians(a.data);
   await assert.rejects(reloadB('web-identity-issuers: https://issuer.example.com'), /custodians' approval/);
   assert.ok((await problemsOf(a)).includes('SettingsNotApproved'));
+  const withdrawn = await approvedRequest(b.data, 'ApproveSettings', {});
+  for (const name of ['other', 'issuer'])
+    await assert.rejects(
+      reloadB(`web-identity-issuers: https://${name}.example.com`),
+      /custodians' approval/,
+    );
+  await assert.rejects(runFile(b.data, withdrawn), /Make a new request/);
   await runApproved(b.data, 'ApproveSettings', {});
   assert.ok(!(await problemsOf(a)).includes('SettingsNotApproved'));
 });

@@ -123,7 +123,7 @@ export const processes: readonly Process[] = [
     entries: ['main.ts', ...parseFile('main.ts').onDemand.filter((path) => !path.startsWith('server/'))],
     secrets:
       'What their user gives or receives: access keys, HSM passwords, unlock codes, shares, key material to import, and the blocks of a connected ' +
-      'volume. `seal create`, `backup restore` with a file slot, and `backup` with a repository in a bucket, have the root key. `backup restore` and `upgrade` open the database.',
+      'volume. `seal create`, `backup restore` with a seal, and `backup` with a repository in a bucket, have the root key. `backup restore` and `upgrade` open the database.',
     opens: ['the seal', 'S3 objects', 'volumes', 'backups in a bucket'],
   },
 ];

@@ -6,19 +6,25 @@ import type { BucketSettings } from '../../platform/bucket/settings.ts';
 import type { BackupKey, SealedPoint, SealState } from '../../seal/state.ts';
 import { readText } from '../custodians/files.ts';
 import type { StoreSettings } from '../database.ts';
-import { quoteForShell } from '../output.ts';
+import { printNotice, quoteForShell } from '../output.ts';
 import { type Flags, givenFlags } from '../program.ts';
 import type { ServeFlag } from '../serve.ts';
 import { decryptShares } from '../unseal.ts';
+
+type FindShares = (state: SealState) => Promise<readonly string[]>;
 
 /** The server's settings that commands need. Each function merges flags, environment and settings file. */
 export interface BackupSettings {
   readonly flags: readonly ServeFlag[];
   seal(flags: Flags): string;
-  requireSealOpens(flags: Flags, point: SealedPoint): Promise<void>;
+  requireSealOpens(
+    flags: Flags,
+    point: SealedPoint,
+    findShares: FindShares,
+  ): Promise<'opens' | 'absent' | 'closed'>;
   readonly store: StoreSettings;
   bucket(flags: Flags, url: string): BucketSettings;
-  key(flags: Flags, findShares: (state: SealState) => Promise<readonly string[]>): Promise<BackupKey>;
+  key(flags: Flags, findShares: FindShares): Promise<BackupKey>;
 }
 
 const BUCKET_FLAGS = ['backup-endpoint', 'backup-region', 'backup-ca', 'backup-credentials'];
@@ -64,15 +70,29 @@ export function repeatedFlags(command: Command): string {
 export const openClient = (url: string, command: Command, settings: BackupSettings): BucketClient =>
   new BucketClient(settings.bucket(settingFlags(command), url));
 
-export async function openCipher(command: Command, settings: BackupSettings): Promise<RepositoryCipher> {
-  const files = command.opts<{ share?: readonly string[] }>().share ?? [];
-  async function findShares(state: SealState): Promise<readonly string[]> {
+const givenShares =
+  (command: Command): FindShares =>
+  async (state) => {
     const shares: string[] = [];
-    for (const file of files) {
+    for (const file of command.opts<{ share?: readonly string[] }>().share ?? []) {
       const text = await readText(file);
       shares.push(...(text.startsWith('lockholm-share-') ? [text] : await decryptShares(file, text, state)));
     }
     return shares;
-  }
-  return new RepositoryCipher(await settings.key(settingFlags(command), findShares));
+  };
+
+export async function openCipher(command: Command, settings: BackupSettings): Promise<RepositoryCipher> {
+  return new RepositoryCipher(await settings.key(settingFlags(command), givenShares(command)));
+}
+
+/** Rejects if the seal does not open the point, and warns if that could not be checked. */
+export async function checkSeal(
+  command: Command,
+  settings: BackupSettings,
+  point: SealedPoint,
+): Promise<void> {
+  if ((await settings.requireSealOpens(settingFlags(command), point, givenShares(command))) === 'closed')
+    printNotice(
+      'No slot opened the seal, so only its generation was checked. For a full check, give --share, --seal-command or --seal-pkcs11.',
+    );
 }

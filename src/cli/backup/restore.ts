@@ -7,6 +7,7 @@ import type { PendingRestore } from '../../backup/restore/pending-restore.ts';
 import { printable } from '../../core/printable.ts';
 import { isBucketUrl } from '../../platform/bucket/settings.ts';
 import { isoTime } from '../../platform/service/operator/shapes.ts';
+import type { SealedPoint } from '../../seal/state.ts';
 import { addStoreOptions, connectToStore } from '../database.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../failure.ts';
 import { print, printJson, printNotice, quoteForShell } from '../output.ts';
@@ -16,6 +17,7 @@ import {
   addBucketOptions,
   addSealOptions,
   type BackupSettings,
+  checkSeal,
   openCipher,
   openClient,
   repeatedFlags,
@@ -96,7 +98,8 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
         objectBucket,
         database: postgres?.database,
         volumeData,
-        checkSeal: (point) => settings.requireSealOpens(settingFlags(self), point),
+        // A point in a bucket could not have been read with another seal.
+        ...(client === undefined && { checkSeal: (point: SealedPoint) => checkSeal(self, settings, point) }),
         progress: (bytes) => line.show(`${readableSize(bytes)} read`),
         chosen(time, known) {
           line.end();

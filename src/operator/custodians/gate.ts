@@ -176,7 +176,7 @@ async function checkRequest(
   throw effectsChanged();
 }
 
-/** Signed requests that were refused as outdated. A file of settings has no version, so `state` cannot cover it. */
+/** Signed requests that were refused as outdated. They stay void even if no version shows the change, as with a clock that is set back. */
 const voidTable = settingTable.as<{ readonly time: number }>();
 
 /** Rules that were changed and changed back have their former hash, but not their former time. */

@@ -12,6 +12,7 @@ import type { Domain } from '../../seal/domain-keys/domain.ts';
 import type { StartContext } from '../../settings/start-context.ts';
 import { settingRows } from '../../settings/table.ts';
 import { loadRules } from './gate.ts';
+import { recordHeldSettings } from './held-settings.ts';
 import type { CustodianParts } from './parts.ts';
 
 const guarded = settingRows.filter(({ needsApproval }) => needsApproval);
@@ -72,7 +73,12 @@ export async function openCustodians(
   }
 
   async function recordHeldBack(): Promise<void> {
+    if (approved === undefined) return;
     const settings = heldBack();
+    await recordHeldSettings(
+      rows,
+      settings.some((key) => key !== 'init') ? parts.givenSettings() : undefined,
+    );
     if (settings.length === 0) return;
     log.warn('settings are not applied, because the custodians have not approved them', { settings });
     await events.journal.append(

@@ -1,4 +1,4 @@
-/** Opens the seal for a command that reads a backup in a bucket, where no server is running. */
+/** Opens the seal for a command that reads a backup, where no server is running. */
 import { dirname } from 'node:path';
 import { assertDefined } from '../../core/ids.ts';
 import { SealError } from '../../engine/seal/error.ts';
@@ -6,16 +6,21 @@ import type { Settings } from '../../settings/settings.ts';
 import { type BackupKey, type SealState, slotInWords } from '../state.ts';
 import { ServerSeal } from './server-seal.ts';
 
-/** Tries the file slot, the programs, and then the decrypted shares that `findShares` returns. Rejects with SealError. */
-export async function openBackupKey(
-  settings: Settings,
-  findShares: (state: SealState) => Promise<readonly string[]>,
-): Promise<BackupKey> {
+export type FindShares = (state: SealState) => Promise<readonly string[]>;
+
+/** Tries the file slot, the programs, and then the decrypted shares that `findShares` returns. The seal may stay closed. */
+export async function tryToOpen(settings: Settings, findShares: FindShares): Promise<ServerSeal> {
   // There is no data folder yet, so a refused PIN is recorded beside the seal.
   const seal = new ServerSeal(settings.seal, () => ({ ...settings, data: dirname(settings.seal) }));
   if (!seal.isOpen) await seal.tryPrograms();
   for (const share of seal.isOpen ? [] : await findShares(seal.describe()))
     if (!seal.isOpen) await seal.call({ call: 'share', share });
+  return seal;
+}
+
+/** Rejects with SealError if no slot opens the seal. */
+export async function openBackupKey(settings: Settings, findShares: FindShares): Promise<BackupKey> {
+  const seal = await tryToOpen(settings, findShares);
   if (seal.isOpen) return assertDefined((await seal.call({ call: 'backup-key' })).BackupKey, 'backup key');
   const slots = seal.describe().Slots.map((slot) => {
     const problem = slot.Kind === 'quorum' ? 'name the file of each with --share' : slot.Problem;

@@ -2,32 +2,47 @@
 
 import { existsSync } from 'node:fs';
 import { SealError } from '../../engine/seal/error.ts';
-import { loadSeal, openByFile } from '../../engine/seal/file.ts';
 import { opensDomainState } from '../../engine/seal/opens-domain.ts';
+import type { Settings } from '../../settings/settings.ts';
 import type { SealedPoint } from '../state.ts';
-import { retiredPath } from './server-seal.ts';
+import { type FindShares, tryToOpen } from './backup-key.ts';
+import { retiredPath, type ServerSeal } from './server-seal.ts';
 
-/** Throws SealError if the seal does not open the point. It need not exist yet, because a restore does not use it. */
-export function requireSealOpens(path: string, point: SealedPoint): void {
-  if (!existsSync(path) || opens(path, point)) return;
-  const current = path.replace(/\.generation-\d+$/, '');
-  const right = [current, retiredPath(current, point.generation)].find(
-    (other) => existsSync(other) && opens(other, point),
-  );
-  const advice =
-    right === undefined
-      ? `Name generation ${point.generation} of the seal of its server with --seal`
-      : `${right} does: name it with --seal`;
+/**
+ * Rejects with SealError if the seal does not open the point. A restore from a folder needs no seal, custodians or
+ * devices. So the result is `absent` if there is no file yet, and `closed` if only its generation could be compared.
+ */
+export async function requireSealOpens(
+  settings: Settings,
+  point: SealedPoint,
+  findShares: FindShares,
+): Promise<'opens' | 'absent' | 'closed'> {
+  const { seal: path } = settings;
+  if (!existsSync(path)) return 'absent';
+  const seal = await tryToOpen(settings, findShares);
+  if (mayOpen(seal, point)) return seal.isOpen ? 'opens' : 'closed';
   throw new SealError(
     'refused',
-    `${path} does not open the point of ${new Date(point.time).toISOString()}. ${advice}. Nothing was changed.`,
+    `${path} does not open the point of ${new Date(point.time).toISOString()}. ${await findAdvice(settings, point)}. Nothing was changed.`,
   );
 }
 
-/** A seal without a file slot is judged by its generation, so that a restore needs no custodians or devices. */
-function opens(path: string, { generation, time, domainState }: SealedPoint): boolean {
-  const { seal } = loadSeal(path);
-  if (seal.slots.some(({ kind }) => kind === 'file')) return opensDomainState(openByFile(seal), domainState);
-  const isRotating = (seal.rotated ?? 0) <= time;
-  return seal.generation === generation || (isRotating && seal.generation === generation + 1);
+/** Looks for the right seal among those that a rotation leaves side by side. */
+async function findAdvice(settings: Settings, point: SealedPoint): Promise<string> {
+  const current = settings.seal.replace(/\.generation-\d+$/, '');
+  for (const path of [current, retiredPath(current, point.generation)]) {
+    if (path === settings.seal || !existsSync(path)) continue;
+    const other = await tryToOpen({ ...settings, seal: path }, async () => []);
+    if (mayOpen(other, point))
+      return `${path} ${other.isOpen ? 'does' : 'is of the right generation'}: name it with --seal`;
+  }
+  return `Name generation ${point.generation} of the seal of its server with --seal`;
+}
+
+/** A seal of the next generation has the former root key too, until its rotation is complete. */
+function mayOpen(seal: ServerSeal, { generation, time, domainState }: SealedPoint): boolean {
+  if (seal.isOpen) return opensDomainState(seal.keys(), domainState);
+  const { Generation, Rotated } = seal.describe();
+  const isRotating = Rotated === undefined || Date.parse(Rotated) <= time;
+  return Generation === generation || (isRotating && Generation === generation + 1);
 }

@@ -3,6 +3,7 @@ import { rulesTable } from '../../../platform/service/custodians/rules.ts';
 import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import { structure } from '../../../platform/service/operator/shapes.ts';
 import { loadRules, noCustodians, requireEffects } from '../gate.ts';
+import { countWithdrawals } from '../held-settings.ts';
 import type { CustodianParts } from '../parts.ts';
 import { changesInWords, settingsInWords } from '../words.ts';
 
@@ -16,7 +17,11 @@ export const approveSettings = (parts: CustodianParts) =>
     approval: {
       async describe() {
         const { effects, stored } = await plan(parts);
-        return { effects, accounts: 'all', boundTo: [stored.value.serial] };
+        return {
+          effects,
+          accounts: 'all',
+          boundTo: [stored.value.serial, await countWithdrawals(parts.rows)],
+        };
       },
     },
     audit: [],
