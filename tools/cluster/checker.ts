@@ -27,6 +27,8 @@ export interface Result extends Verdict {
 }
 
 const PAUSE_MS = 100;
+/** Calls that fail at once would otherwise take the processor from a server that is starting. */
+const PAUSE_AFTER_FAILURE_MS = 400;
 /** A round that takes longer continues in the background, and a client that waits longer is avoided. */
 const PATIENCE_MS = 1000;
 /** So many calls of each client are acknowledged before a fault, and after it. */
@@ -35,8 +37,8 @@ const CALLS_AROUND_FAULT = 8;
 const WAIT_MS = 120_000;
 /** A retry gets these if its first attempt took effect. */
 const REPEATED = /^(?:NotFoundException|InvalidGrantIdException|NoSuchEntity|EntityAlreadyExists)$/;
-/** A wrong clock or contention causes these, in any state. An SDK adopts a node's wrong clock until its next refusal. */
-const TRANSIENT = /expired|not yet current|RequestTimeTooSkewed|Throttling/;
+/** A wrong clock, contention or a full disk causes these, in any state. An SDK adopts a node's wrong clock until its next refusal. */
+const TRANSIENT = /expired|not yet current|RequestTimeTooSkewed|Throttling|storage of the server is full/;
 
 /** Resolves with the first result of `find` that is truthy. */
 export async function until<T>(
@@ -246,7 +248,7 @@ export class Load implements Round {
     (isRefusal && !isRepeated ? this.stale : this.failed).push(text);
     const trouble = { client, since: Number.NEGATIVE_INFINITY };
     this.#troubles.add(trouble);
-    setTimeout(() => this.#troubles.delete(trouble), 2 * PAUSE_MS);
+    setTimeout(() => this.#troubles.delete(trouble), 2 * PAUSE_AFTER_FAILURE_MS);
   }
 
   /** Takes the clients in turn. Like a load balancer, it prefers those whose nodes answer. */
@@ -259,7 +261,11 @@ export class Load implements Round {
 
   #repeat(step: () => Promise<unknown>): void {
     const loop = async () => {
-      for (; !this.#isStopped; await delay(PAUSE_MS)) await this.#start(step());
+      while (!this.#isStopped) {
+        const failures = this.failed.length;
+        await this.#start(step());
+        await delay(this.failed.length > failures ? PAUSE_AFTER_FAILURE_MS : PAUSE_MS);
+      }
     };
     void this.#start(loop());
   }
