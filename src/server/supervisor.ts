@@ -69,7 +69,7 @@ export interface Supervisor {
 }
 
 const DRAIN_MS = 10_000;
-/** The front limits the time for requests and for the backup by itself. This lets it close and report afterwards. */
+/** The front enforces the limits for requests and for the backup. This time lets it close and report afterwards. */
 const CLOSE_MS = 7_000;
 const GRACE_MS = 1_000;
 const signals = ['SIGTERM', 'SIGINT'] as const;

@@ -104,7 +104,7 @@ async function captured(): Promise<void> {
   await until(async () => Date.parse((await site.status()).VolumesAsOf ?? '') > now);
 }
 
-test('changes are captured by themselves, only the newest are kept, and they survive the loss of the disk', async () => {
+test('changes are captured automatically, only the newest are kept, and they survive the loss of the disk', async () => {
   {
     using disk = await connect();
     await write(disk, 1, 'stays');

@@ -12,11 +12,11 @@ export interface ManifestSources {
   readonly base?: Capture;
 }
 
-type Image = Pick<Capture, 'id' | 'size'>;
+type FrozenImage = Pick<Capture, 'id' | 'size'>;
 
 export async function writeManifest(
   host: VolumeClient,
-  image: Image,
+  image: FrozenImage,
   { known, base }: ManifestSources,
   signal: AbortSignal,
 ): Promise<Manifest> {
@@ -38,7 +38,7 @@ export async function writeManifest(
 }
 
 /** Returns a function that finds the hash of a block which has not changed since the known capture. */
-async function loadKnownHashes(host: VolumeClient, { id, size }: Image, known: readonly Capture[]) {
+async function loadKnownHashes(host: VolumeClient, { id, size }: FrozenImage, known: readonly Capture[]) {
   const [earlier, base] = known;
   const own = earlier && (await Manifest.readFromHost(host, earlier));
   if (earlier === undefined || own === undefined) return undefined;

@@ -233,7 +233,7 @@ export class ContinuousBackup implements Backup {
     const last = this.#wantsLast;
     this.#wantsLast = undefined;
     const isClosed = this.#parts.isClosed();
-    // This must fail, because the caller may go on to remove what the last point still needs.
+    // This must fail, because the caller may then remove what the last point still needs.
     if (isClosed && last === undefined) throw new Error('the server is handed over');
     return this.#use(async ({ writer }, signal) => {
       const withSnapshot = this.#wantsSnapshot;
