@@ -200,7 +200,7 @@ export const serverProblems = {
     },
     AuthenticationFailures: {
       level: 'warning',
-      // A single burst is reported for five minutes, and needs nobody.
+      // A single burst is reported for five minutes, and needs no operator.
       minutes: 10,
       summary: 'At least 50 requests failed authentication within a minute.',
       advice:

@@ -5,6 +5,7 @@ import { openRows } from '../../src/platform/database/rows.ts';
 import type { FrontRows } from '../../src/platform/database/rows-contract.ts';
 import { untypedTable } from '../../src/platform/database/table.ts';
 import { ClockGuard } from '../../src/platform/jobs/clock-guard.ts';
+import { JobRunner, schedule } from '../../src/platform/jobs/job-runner.ts';
 import { isLocked } from '../../src/services/s3/model/lock.ts';
 import { deleteRow, overwriteRow } from '../support/rows.ts';
 import { HmacAuthenticator } from './hmac-authenticator.ts';
@@ -85,6 +86,32 @@ describe('the last known time in the store', () => {
     await overwriteRow(rows, 'setting', 'clock-guard', { doubt, known: START });
     assert.deepEqual([await trustedAfter(3), await trustedAfter(4)], [0, 4]);
   });
+
+  for (const [days, resumed] of [
+    [3, ['destroy', 'expire']],
+    [400, ['destroy']],
+  ] as const)
+    it(`lets jobs resume automatically after a jump of ${days} days`, async () => {
+      const ran: string[] = [];
+      const run = async ({ kind }: { kind: string }) => void ran.push(kind);
+      const handlers = {
+        destroy: { destructive: true, run },
+        expire: { destructive: 'needs-trust', run },
+      } as const;
+      for (const kind of Object.keys(handlers))
+        await rows.commit(schedule({ id: kind, kind, due: START + DAY_MS, payload: {} }));
+      let now = START + days * DAY_MS;
+      const parts = { rows, handlers, clock: { now: () => now }, log: () => undefined, owner: 'front' };
+      const runner = new JobRunner({ ...parts, guard: guard(START) });
+      for (let day = 0; day <= Math.min(days, 7); day += 1) {
+        assert.equal(ran.length, 0);
+        now = START + (days + day) * DAY_MS;
+        await runner.poll();
+        await runner.idle();
+      }
+      await runner.stop();
+      assert.deepEqual([ran.sort(), runner.status().needsOperator ?? false], [resumed, days > 7]);
+    });
 
   it('moves back when the clock is set back', async () => {
     const which = guard();

@@ -341,26 +341,6 @@ describe('durable jobs', () => {
       assert.deepEqual([ran, work.status().clock], [['key'], 'held']);
     });
 
-    for (const [days, stillHeld] of [
-      [3, []],
-      [400, ['expire']],
-    ] as const)
-      it(`resume by themselves after a jump of ${days} days`, async () => {
-        const [destroyer, expirer] = [recorder(true), recorder()];
-        await plan('key', now + DAY_MS, 'destroy');
-        await plan('backup', now + DAY_MS, 'expire');
-        const expire = { ...expirer.handler, destructive: 'needs-trust' } as const;
-        const work = runner({ destroy: destroyer.handler, expire });
-        now += days * DAY_MS;
-        for (let day = 0; day < Math.min(days, 7); day += 1, now += DAY_MS) {
-          await settle(work);
-          assert.deepEqual([destroyer.ran, expirer.ran], [[], []]);
-        }
-        await settle(work);
-        const { held, needsOperator = false } = work.status();
-        assert.deepEqual([destroyer.ran, held, needsOperator], [['key'], stillHeld, days > 7]);
-      });
-
     it('resume automatically when the clock is corrected', async () => {
       const { ran, handler } = recorder(true);
       await plan('key', now + DAY_MS / 2, 'destroy');

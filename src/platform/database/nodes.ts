@@ -88,6 +88,6 @@ export interface JobStatus {
   readonly failing?: readonly string[];
   /** An explanation for the operator, if the clock is not trusted. */
   readonly message?: string;
-  /** Set if the doubt about the clock does not end by itself. */
+  /** Set if the doubt about the clock does not end automatically. */
   readonly needsOperator?: true;
 }

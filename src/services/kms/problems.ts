@@ -25,7 +25,7 @@ export const kmsProblems: Problems<StartedKms, KeyStoreStates> = {
     },
     ExternalKeyStoreFailing: {
       level: 'warning',
-      // A single failure is reported for 15 minutes, and needs nobody.
+      // A single failure is reported for 15 minutes, and needs no operator.
       minutes: 20,
       summary: 'The latest call to the proxy of a connected external key store has failed.',
       advice:

@@ -10,7 +10,8 @@
  * names of new content. No server that was copied before this one started can need it. All other content is kept for much longer (bucket-store.ts).
  */
 
-import { randomBytes, randomUUID } from 'node:crypto';
+import { randomUUID } from 'node:crypto';
+import { takeRandom } from '../../../../core/random-pool.ts';
 import { BucketError } from '../../../../platform/bucket/errors.ts';
 import { StoreError } from '../../../../platform/database/contract.ts';
 import type { Rows, Stored } from '../../../../platform/database/rows-contract.ts';
@@ -69,7 +70,7 @@ export const getClaim = async (rows: Rows): Promise<Stored<PrefixClaim> | undefi
 export class Ownership {
   readonly #bucket: ContentBucket;
   readonly #rows: Rows;
-  readonly #ownTag = randomBytes(TAG_SIZE).toString('hex');
+  readonly #ownTag = takeRandom(TAG_SIZE).toString('hex');
   #tag = this.#ownTag;
 
   constructor(bucket: ContentBucket, rows: Rows) {
