@@ -339,7 +339,8 @@ test('uploading a part again during completion does not lose the content', async
     );
     await delay(round % 4);
     const [done, twice] = await Promise.all([complete(path, id, [part]), complete(path, id, [part])]);
-    assert.equal(twice.text, done.text);
+    // A completion that takes long sends white space after the XML declaration.
+    assert.equal(twice.text.replace(/\n\s+/, '\n'), done.text.replace(/\n\s+/, '\n'));
     await Promise.all(again);
     assert.equal((await ok('GET', path)).text, 'the end');
   }
