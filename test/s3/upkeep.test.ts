@@ -85,6 +85,7 @@ test(
     assert.equal((await put('/limited/more', 26)).code, 'QuotaExceeded');
     await s3('DELETE', '/limited/rest');
 
+    assert.match((await run('limit', ACCOUNT, '1KiB')).stdout, /It already holds/);
     assert.equal((await run('limit', ACCOUNT, 'none')).code, 0);
     assert.equal((await put('/limited-too/d', 200)).status, 200);
     assert.equal((await run('limit', ACCOUNT, '5 apples')).code, 2);

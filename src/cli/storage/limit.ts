@@ -32,6 +32,9 @@ export function registerLimit(storage: Command): void {
     if (Limit !== undefined) print(`Account ${AccountId} may store ${readableSize(Limit)}.`);
     else print(`Account ${AccountId} has ${size === 'none' ? 'no' : 'the default'} storage limit.`);
     if (hsms !== undefined) print(`Its limit on HSMs is ${hsms}.`);
+    const held = (await callOperator(data, 'GetStorageUsage', { AccountId })).Accounts[0]?.Bytes ?? 0;
+    if (Limit !== undefined && held >= Limit)
+      print(`It already holds ${readableSize(held)}, so it can add nothing until it deletes some of that.`);
   });
 }
 
