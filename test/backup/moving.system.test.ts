@@ -198,7 +198,7 @@ test('a hand-over under load ends with a final point, and the old server stays o
     assert.match(refused.stderr, /handed over/);
     const restored = await lockholm(['backup', 'restore', path('repo'), '--data', path('fourth')]);
     assert.equal(restored.code, 0, restored.stderr);
-    assert.match(restored.stdout, /handed over at this point, and left nothing behind/);
+    assert.match(restored.stdout, /handed over at this point, and left nothing behind.*To take over/s);
     using moved = await takeOver('fourth');
     await assertWritten(moved);
     for (const key of objects) assert.equal((await site.s3('GET', key)).text, key);

@@ -61,7 +61,7 @@ export class HandOver {
     const advice =
       caller.type === 'Operator'
         ? 'To use it again: lockholm backup hand-over --cancel'
-        : 'Retry the request.';
+        : 'Retry the request, or ask its operator for the new endpoint.';
     throw new ServiceError(
       bound.faults.unavailable,
       `This server is handed over to another. ${advice}`,

@@ -131,7 +131,7 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
           Losses: losses,
           Volumes,
         });
-      else print(nextSteps(pendingRestore, seal, options, repeatedFlags(self)).join('\n'));
+      else print(nextSteps({ ...pendingRestore, isFinal }, seal, options, repeatedFlags(self)).join('\n'));
       if (losses.length > 0) process.exitCode = EXIT_INCOMPLETE;
     });
 }
@@ -148,7 +148,14 @@ function parseInstant(given: string): number {
 }
 
 function nextSteps(
-  { newestPoint, path, time, seal: generation, store }: PendingRestore,
+  {
+    newestPoint,
+    path,
+    time,
+    seal: generation,
+    store,
+    isFinal,
+  }: PendingRestore & { readonly isFinal: boolean },
   seal: string,
   options: Options,
   flags: string,
@@ -157,7 +164,12 @@ function nextSteps(
   const where = `--data ${quoteForShell(data)}`;
   const storeFlag = options.store === undefined ? '' : ` --store ${options.store === '' ? "''" : 'URL'}`;
   const serve = `  lockholm serve ${where}${storeFlag}${flags}${config === undefined ? '' : ` --config ${quoteForShell(resolve(config))}`}${objectFlags(options)}`;
-  return [
+  const replace = [
+    `${serve} --backup ${quoteForShell(path)} &`,
+    `  lockholm wait ${where}`,
+    `  lockholm backup promote --up-to-date ${where}`,
+  ];
+  const restored = [
     store === undefined
       ? `Restored into ${data}.`
       : `The database is restored. Start one node with ${where}; the others wait for it.`,
@@ -170,6 +182,10 @@ function nextSteps(
     ...(generation === undefined ? [] : [`It opens with generation ${generation} of the seal.`]),
     'All accounts are suspended, so only new access keys work.',
     '',
+  ];
+  if (isFinal) return [...restored, 'To take over, unless the hand-over was cancelled:', ...replace];
+  return [
+    ...restored,
     `For a drill, or to copy data out, start it beside the old server, and erase the ${store ? 'database' : 'folder'}${objectFlags(options) === '' ? '' : ' and the new prefix'} afterwards:`,
     `${serve} --listen 127.0.0.1:0 --admin-listen ''`,
     '',
@@ -181,9 +197,7 @@ function nextSteps(
         ]
       : [
           `To replace the old server, if that stopped within a minute of ${isoTime(time)}:`,
-          `${serve} --backup ${quoteForShell(path)} &`,
-          `  lockholm wait ${where}`,
-          `  lockholm backup promote --up-to-date ${where}`,
+          ...replace,
           'If it ran for longer, leave out --up-to-date: later revocations may be missing.',
         ]),
   ];
