@@ -22,6 +22,8 @@ export interface Tally {
   logAccepted?: string | undefined;
   /** When the server was last restored from a backup. */
   restored?: string | undefined;
+  /** The time of the backup that it was then restored to. */
+  restoredTo?: string | undefined;
   since?: string | undefined;
   /** The time of the last call with a nonce, which begins a check. */
   until?: string | undefined;
@@ -126,6 +128,8 @@ export class DigestChain {
     if (type !== 'LockholmEvent') return;
     if (name.includes('Order')) tally.orders += 1;
     for (const [key, event] of ROLLBACKS) if (name === event) tally[key] = time;
+    if (name === 'AccountRestored')
+      tally.restoredTo = String(body?.additionalEventData?.restoredTo ?? 'an unknown time');
     if (name !== JOURNAL_GAP || this.gaps.length >= GAPS_MAX) return;
     const { from = 'an unknown time', to = time } = body?.additionalEventData ?? {};
     this.gaps.push({ from: String(from), to: String(to) });

@@ -160,9 +160,11 @@ function explainBeginning(
 const unexplained = ({ since }: Tally): string =>
   `Entries before ${since} are missing. The log records no retention that removed them, and no saved check covers them.`;
 
-const describeNewLogs = ({ restored, logAccepted }: Tally): readonly string[] => [
+const describeNewLogs = ({ restored, restoredTo, logAccepted }: Tally): readonly string[] => [
   ...(restored
-    ? [`The server was restored from a backup at ${restored}. Entries that it lacked are lost.`]
+    ? [
+        `The server was restored from a backup at ${restored}. Entries between ${restoredTo} and then may be lost.`,
+      ]
     : []),
   ...(logAccepted ? [`The operator began a new log at ${logAccepted}. Entries may have been removed.`] : []),
 ];

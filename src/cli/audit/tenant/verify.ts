@@ -2,6 +2,7 @@
 import { once } from 'node:events';
 import { resolve } from 'node:path';
 import { printable, printableJson } from '../../../core/printable.ts';
+import { parseVerifierKey, verifierKey } from '../../../core/tlog/note.ts';
 import { recordOf } from '../../../platform/audit/cloudtrail.ts';
 import { ApiClient } from '../../api-client.ts';
 import type { ProfileOptions } from '../../api-profile.ts';
@@ -114,7 +115,7 @@ function headline({ saved, since, until, incomplete, restored, logAccepted }: Ve
   const [log, times] = [`The log of account ${saved.account}`, `from ${since} up to ${until}`];
   if (incomplete.length > 0)
     return `${log} shows nothing wrong ${times}, but not all of it could be checked.`;
-  return `${log} is complete ${times}${restored || logAccepted ? ', except for what was lost when a new log began' : ''}.`;
+  return `${log} is complete ${times}${restored || logAccepted ? ', except for what may have been lost when a new log began' : ''}.`;
 }
 
 function describeEarlier({ earlier }: Verified): readonly string[] {
@@ -127,6 +128,8 @@ function describeEarlier({ earlier }: Verified): readonly string[] {
 
 function show(found: Verified, { key, saved, witnesses }: Expected, path: string | undefined): void {
   const unless0 = (count: number, text: string) => (count === 0 ? [] : [`${count} ${text}`]);
+  // A key is named after its log, so the saved one has the name of an earlier log after a restore.
+  const logKey = verifierKey('log', found.origin, parseVerifierKey('log', found.saved.key).publicKey);
   print(headline(found));
   printFacts([
     [
@@ -141,18 +144,23 @@ function show(found: Verified, { key, saved, witnesses }: Expected, path: string
     [
       'Restored',
       ...(found.restored
-        ? [`from a backup, last at ${found.restored}. Entries that it lacked are lost.`]
+        ? [
+            `from a backup, last at ${found.restored}. Entries between ${printable(String(found.restoredTo))} and then may be lost.`,
+          ]
         : []),
     ],
-    ['Approvals', approvalLine(found)],
+    [
+      'Approvals',
+      found.approvals === 0 && found.incomplete.length === 0 ? 'none were needed' : approvalLine(found),
+    ],
     [
       'Checkpoint',
-      `${found.origin}, ${found.size} entries`,
+      `${found.origin}, ${found.size} entries of all accounts`,
       found.extended === undefined
-        ? 'It was not compared with an earlier one.'
+        ? `It ${saved ? 'is the first that this check has seen of the new log' : 'was not compared with an earlier one'}.`
         : `It extends the saved one of ${found.extended} entries.`,
     ],
-    ['Log key', found.saved.key, ...(key || saved ? [] : [UNPINNED])],
+    ['Log key', logKey.text, ...(key || saved ? [] : [UNPINNED])],
     ['Witnesses', witnesses.map(({ name }) => name).join(', ') || 'none required; name them with --witness'],
     ['Accepted', ...(found.acceptedLoss === undefined ? [] : [found.acceptedLoss])],
     ['Saved in', ...(path === undefined ? [] : [path])],
