@@ -7,7 +7,7 @@ import { retry } from '../core/retry.ts';
 import { addressText } from '../hsm/client/address.ts';
 import { addProfileOptions, findServer, type ProfileOptions, selectProfile } from './api-profile.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
-import { callOperator, sealedHint, unreadyReason } from './operator-client.ts';
+import { callOperator, OperatorFailure, sealedHint, unreadyReason } from './operator-client.ts';
 import { printJson } from './output.ts';
 import { addServerOptions, type Flags, givenFlags } from './program.ts';
 
@@ -67,10 +67,14 @@ async function untilReady(options: Options, configured: string, hasData: boolean
   };
   try {
     return await retry(attempt, {
-      isTransient: () => performance.now() + POLL_MS <= deadline,
+      // Only a person ends the hold of a single server. That of nodes may end when their repository returns.
+      isTransient: (error) =>
+        !(error instanceof OperatorFailure && error.hold?.isNode === false) &&
+        performance.now() + POLL_MS <= deadline,
       pauseMs: POLL_MS,
     });
   } catch (error) {
+    if (error instanceof OperatorFailure && error.hold) throw error;
     const hint = usesSocket ? '' : await sealedHint(options.data);
     // A call that waits for the database looks like a server that hangs.
     const reason = (usesSocket && (await unreadyReason(options.data))) || messageOf(error);

@@ -268,7 +268,7 @@ export class Reconciler {
             return { end: missed.base.time, leaves: newest.hash };
           },
         );
-      const reason = `${behind} No running node can tell whether its database was put back, or is a copy.`;
+      const reason = `${behind} Its database ends at ${isoTime(parts.journal.lastTime)}. No running node can tell whether that was put back, or is a copy.`;
       return { reason, forward: { repository: path, point: newest.hash } };
     } catch (error) {
       const { problem } = repositoryProblem(error);

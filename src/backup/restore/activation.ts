@@ -59,7 +59,7 @@ export class Activation {
     if (isNode) await suspension.load();
     if (suspension.isDrill())
       log.warn(
-        'this server was restored from a backup: all accounts are suspended until lockholm backup promote',
+        `this server was restored from a backup: all accounts are suspended until lockholm ${suspension.restore?.value.isRecovery ? 'recover has finished' : 'backup promote'}`,
       );
     else await this.activate(outside);
     if (freshRows.mode !== 'held') this.#removals.resolve(outside.backup.mayRemove);

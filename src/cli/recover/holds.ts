@@ -29,7 +29,8 @@ const SILENT_MS = 600_000;
 const KEEP =
   'This keeps the database as it is, begins a new log, and suspends all accounts until they are reviewed.';
 const FORWARD =
-  'This rolls it forward to the newest point of the repository. If it is a copy, stop it instead.';
+  'This rolls it forward to that point, which brings back every key, right and object up to then. Later calls, if there were any, are lost. ' +
+  'If it is a copy, stop it instead.\nA new log then begins: sessions end, witnesses need its key, and each tenant’s check fails until it is run with --accept-loss.';
 
 /** Returns the hold of a server, or whether it is `serving` or `silent`. */
 const askForHold = (data: string): Promise<Hold | 'serving' | 'silent'> =>

@@ -57,7 +57,7 @@ const promote = (
   data: string,
   { RestoredTo, UpToDate }: { RestoredTo: string; UpToDate: boolean },
 ): Step => ({
-  finding: `The server has the state of ${RestoredTo}. All accounts are suspended.`,
+  finding: `The server now has the state of ${RestoredTo}, and its accounts are suspended until this last step.`,
   remedy: UpToDate
     ? 'This makes it the real server, stops any other that writes to its repository, and resumes all accounts.'
     : 'This accepts that later changes are lost, including revocations. Each account must then be resumed.',

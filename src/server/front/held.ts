@@ -4,6 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { RolledBackError } from '../../backup/errors.ts';
 import { HELD, type Hold } from '../../backup/recover/hold.ts';
 import { isReplacing } from '../../backup/recover/replace-data.ts';
+import { quoteForShell } from '../../cli/output.ts';
 import type { Log } from '../../core/log.ts';
 import { placeOperatorSocket } from '../../operator/socket.ts';
 import type { Settings } from '../../settings/settings.ts';
@@ -15,7 +16,8 @@ const POLL_MS = 250;
 export function heldFront({ data, adminListen }: Settings, log: Log) {
   const closing = new AsyncDisposableStack();
   let current: Hold | undefined;
-  const message = () => `The server is held. ${current?.reason} Run: lockholm recover`;
+  const message = () =>
+    `The server is held. ${current?.reason} Run: lockholm recover --data ${quoteForShell(data)}`;
   return {
     get isShown(): boolean {
       return current !== undefined;
