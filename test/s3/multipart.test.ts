@@ -334,9 +334,7 @@ test('uploading a part again during completion does not lose the content', async
     const id = await begin(path);
     const part = await putPart(path, id, 1, last);
     // Some of them are stored after the list of parts was read, and before it becomes the object.
-    const again = Array.from({ length: 3 }, () =>
-      s3('PUT', `${path}?partNumber=1&uploadId=${id}`, { body: last }),
-    );
+    const again = [1, 2, 3].map(() => s3('PUT', `${path}?partNumber=1&uploadId=${id}`, { body: last }));
     await delay(round % 4);
     const [done, twice] = await Promise.all([complete(path, id, [part]), complete(path, id, [part])]);
     // A completion that takes long sends white space after the XML declaration.
