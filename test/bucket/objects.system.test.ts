@@ -246,7 +246,8 @@ test('the start refuses a prefix of another server, wrong access, and a change o
 });
 
 test('a known bucket that refuses the access key does not stop the start', async () => {
-  const refused = await startServer({ data, args: flagsOf({ ...bucket, credentials: join(cwd, 'wrong') }) });
+  const wrong = flagsOf({ ...bucket, endpoint: proxy.endpoint, credentials: join(cwd, 'wrong') });
+  const refused = await startServer({ data, args: [...wrong, '--backup', repository] });
   try {
     await waitFor('the problem', async () => (await status(data)).includes('ObjectBucketFailing'));
   } finally {
