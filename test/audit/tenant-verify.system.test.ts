@@ -193,7 +193,7 @@ test('a stale checkpoint and malformed replies are refused', async () => {
   const GetCheckpoint = () => stale;
   const expiring = async (input: never) => ({
     ...(await client().call(model, 'GetCheckpoint', input)),
-    First: stale.Size,
+    First: 1,
   });
   for (const [replies, message] of [
     [{ GetCheckpoint }, /the checkpoint is stale/],
