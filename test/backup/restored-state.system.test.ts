@@ -247,8 +247,11 @@ test('nine days later, a restore keeps the TLS authority and the journal, and th
   assert.equal(await isRetained(), true);
   await site.use('data', 'repo', later);
   await promote();
-  await until(async () => !(await isRetained()));
+  // The clock is still in doubt.
+  assert.equal(await isRetained(), true);
   await loseAndRestore(later);
   await promote();
   await until(async () => (await site.operator<Status>('GetStatus')).Jobs.Clock !== 'trusted');
+  await site.operator('AcknowledgeClock');
+  await until(async () => !(await isRetained()));
 });
