@@ -309,14 +309,17 @@ test('retention of the journal and deletion of content wait for the backup', asy
     `CREATE SCHEMA past; ALTER DATABASE ${new URL(database).pathname.slice(1)} SET search_path = past, pg_catalog;
     CREATE FUNCTION past.clock_timestamp() RETURNS timestamptz RETURN pg_catalog.clock_timestamp() - interval '72 hours'`,
   );
-  const past = await startWith('../orders/clock-ahead.ts', { CLOCK_AHEAD_MS: String(systemClockOffset) });
+  const past = await startWith('../orders/clock-ahead.ts', {
+    CLOCK_AHEAD_MS: String(systemClockOffset),
+    LOCKHOLM_BACKUP_STOP_TIMEOUT: '1',
+  });
   credentials = await createRootKey(past.data);
   const settings = { ...settingsOf(past), systemClockOffset, forcePathStyle: true };
   await new S3(settings).createBucket({ Bucket });
   await new S3(settings).putObject({ Bucket, Key: 'deleted', Body: 'deleted' });
   await new KMS(settings).createKey({});
   await new S3(settings).deleteObject({ Bucket, Key: 'deleted' });
-  await past.stop();
+  assert.equal(await past.stop(), 1, 'the stop could not copy that content in time');
   await sql(database, 'DROP SCHEMA past CASCADE');
 
   renameSync(repository, path('away'));
