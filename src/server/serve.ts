@@ -63,7 +63,8 @@ export async function serve(
   if (settings.init !== null) await checkInit(settings.init);
   if (settings.store !== null) checkNodeStart(settings);
   await refuseEarlierFolder(settings.data);
-  if (settings.store === null && !holdsData(settings.data)) requireUnusedSeal(settings.seal, settings.data);
+  if (settings.store === null && !holdsData(settings.data) && !isReplacing(settings.data))
+    requireUnusedSeal(settings.seal, settings.data);
   await checkFirstStart(settings);
   for (const { key } of remoteHsmHosts(settings)) (await readPresharedKey(key)).fill(0);
   if (settings.volumeHost !== null) (await readPresharedKey(settings.volumeHostKey, VOLUME_HOST)).fill(0);
