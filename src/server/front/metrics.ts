@@ -41,12 +41,14 @@ const countStates = (states: readonly string[], all?: readonly { readonly state:
 const known = (values: Readonly<Record<string, number | undefined>>): Samples =>
   Object.entries(values).flatMap(([label, value]) => (value === undefined ? [] : [[label, value] as const]));
 
+/** Labels the ten highest values with their ranks. Metrics need no authentication, so they must name no account. */
 const largest = (usage: readonly AccountUsage[], measure: (used: AccountUsage) => number): Samples =>
   usage
-    .map((used) => [used.account, measure(used)] as const)
-    .filter(([, value]) => value > 0)
-    .sort(([, a], [, b]) => b - a)
-    .slice(0, 10);
+    .map(measure)
+    .filter((value) => value > 0)
+    .sort((a, b) => b - a)
+    .slice(0, 10)
+    .map((value, i) => [String(i + 1), value] as const);
 
 const STORE_STATES = ['CONNECTED', 'CONNECTING', 'FAILED', 'DISCONNECTED', 'DISCONNECTING'];
 const BUCKETS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1, 5, 30];
@@ -80,11 +82,11 @@ const rows: Readonly<Record<string, Metric>> = {
     measureDisks().map(({ id, total }) => [id, total]),
   ),
   account_bytes: by(
-    'account',
+    'rank',
     'Bytes that count towards the storage limit, for the ten largest accounts.',
     ({ usage }) => largest(usage, bytesOf),
   ),
-  account_hsms: by('account', 'HSMs in all Regions, for the ten accounts with the most.', ({ usage }) =>
+  account_hsms: by('rank', 'HSMs in all Regions, for the ten accounts with the most.', ({ usage }) =>
     largest(usage, ({ processes }) => processes),
   ),
   backup_age_seconds: single('Age of the newest backup; infinite if none is known.', ({ state, clock }) =>
