@@ -72,7 +72,8 @@ test('a reload holds back a guarded setting until exactly that value is approved
   await reload('evil');
   await assert.rejects(runFile(data, file), /what the approvers read/);
   await reload('good');
-  await runFile(data, file);
+  await assert.rejects(runFile(data, file), /Make a new request/);
+  await runFile(data, await request('custodians', 'settings', '--data', data));
   await callOperator(data, 'ReloadSettings', {});
 });
 

@@ -204,16 +204,17 @@ test('a legal order lists volumes and snapshots', async (t) => {
     snapshotArn(snapshot),
     `arn:aws:ec2:us-east-1:000000000000:volume/${volume}`,
   );
-  const listed = JSON.stringify(await site.operator('ListOrderItems', { OrderId }));
-  for (const part of [snapshot, volume]) assert.ok(listed.includes(part), listed);
+  await assert.rejects(site.operator('ListOrderItems', { OrderId }), /only after its approval/);
 
   const pending = (await ebs.json('StartSnapshot', { VolumeSize: 1 })).SnapshotId;
   await assert.rejects(open(snapshotArn(pending)), /in the state pending/);
 
   await t.test('and a rejection stops the image that is being read', async () => {
-    const order = await open(snapshotArn(snapshot));
+    const order = await open(snapshotArn(snapshot), `arn:aws:ec2:us-east-1:000000000000:volume/${volume}`);
     const path = `${orderArchivePath(data, order.OrderId)}.partial`;
     await runApproved(data, 'ProduceOrder', order);
+    const listed = JSON.stringify(await site.operator('ListOrderItems', order));
+    for (const part of [snapshot, volume]) assert.ok(listed.includes(part), listed);
     await until(async () => existsSync(path));
     await using partial = await openFile(path);
     await site.operator('RejectOrder', { ...order, Reason: 'quashed' });
