@@ -111,6 +111,14 @@ test('the rules that digests state are binding, although no action has shown the
   await isIncomplete(log.check(saved, true), /put the current rules in force/);
 });
 
+test('a digest may state new rules before their entry follows', async () => {
+  const log = new ForgedLog().call('Encrypt').digest();
+  log.rules.push(rules);
+  log.call('Encrypt').digest();
+  await isIncomplete(log.copy().check(), /put the current rules in force/);
+  await verifies(log.run(appointed).check());
+});
+
 test('a lost change of the rules fails the check until its loss is accepted, and never verifies', async () => {
   const log = governed().write('EntryLost');
   log.rules.push(laterRules);

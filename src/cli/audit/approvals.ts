@@ -60,6 +60,8 @@ export class ApprovalCheck {
   readonly #unchecked = new Map<keyof typeof UNCHECKED, string>();
   /** Whether the replay has had every entry since the account was created, or since before there were custodians. */
   #isWhole = false;
+  /** A digest that states new rules before their `PutRules`, which can commit while the digest is being built. */
+  #ahead: { readonly rules: string; readonly name: string } | undefined;
   /** The first contradiction that a lost entry would explain. It fails the check at the end, unless the loss is accepted. */
   #contradiction: { readonly name: string; readonly problem: string } | undefined;
 
@@ -97,8 +99,8 @@ export class ApprovalCheck {
 
   /** Notes the same hash after the digest's entries. If they are missing, they may have changed the rules. */
   endDigest(rules: string, name: string, hasEntries: boolean): void {
-    if (hasEntries && this.#rules.isSurprising(rules)) this.#leaveUnchecked('current', name);
-    this.#rules.lastStated = rules;
+    if (hasEntries && this.#rules.isSurprising(rules)) this.#ahead ??= { rules, name };
+    else this.#rules.lastStated = rules;
   }
 
   /** Notes that the next event creates the account whose log this is. */
@@ -149,6 +151,7 @@ export class ApprovalCheck {
     if (acceptsLoss) this.#acceptContradiction();
     if (this.#contradiction !== undefined)
       throw new TlogError('mismatch', `${this.#contradiction.name} ${this.#contradiction.problem}`);
+    if (this.#ahead !== undefined) this.#leaveUnchecked('current', this.#ahead.name);
     // This is not a failure, because rules can change between the last entry and its digest.
     const { inForce, lastStated = inForce } = this.#rules;
     if (lastStated !== (inForce ?? lastStated)) this.#leaveUnchecked('current', 'the last digest');
@@ -257,6 +260,7 @@ export class ApprovalCheck {
     if (statement.rules === '') this.#isWhole = true;
     const newRules = newRulesOf(approval);
     if (newRules !== undefined) this.#rules.enact(newRules, Date.parse(envelope.time));
+    if (newRules !== undefined && this.#rules.inForce === this.#ahead?.rules) this.#ahead = undefined;
   }
 
   #addReview(review: Review, approval: ApprovedAction, seen: SeenAction, name: string): void {
