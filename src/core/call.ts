@@ -249,7 +249,7 @@ export interface Service {
   readonly eventSource: string;
   /** The default is AWS's common codes. */
   readonly faults?: FaultNames;
-  /** By operation. See `ServiceDefinition.atLimit`. */
+  /** Says which operations may add to an account at its limit. See `ServiceDefinition.atLimit`. */
   readonly atLimit?: Readonly<Record<string, AtLimit | 'internal'>>;
   readonly operations: ReadonlyMap<string, Operation>;
 }

@@ -146,7 +146,7 @@ export const openingSlots = (state: SealState) => [
   ...otherSeals(state).flatMap((each) => each.Slots),
 ];
 
-/** What a seal must open for a server to start on a point of a backup. */
+/** A seal must open this, or no server can start on the point of a backup that it comes from. */
 export interface SealedPoint {
   readonly generation: number;
   /** Milliseconds since the epoch. */

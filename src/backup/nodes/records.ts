@@ -39,7 +39,7 @@ export interface HandOverRecord {
   readonly paused: readonly string[];
   /** Describes the work that is left, or why it has failed. */
   readonly detail: string;
-  /** What the last point lacks. */
+  /** Each line names something that the last point lacks. */
   readonly losses: readonly string[];
   /** The time of the last point. */
   readonly time?: number;

@@ -49,7 +49,7 @@ import {
   writeReport,
 } from './stored-state.ts';
 
-/** What one node knows when it comes to the gate. */
+/** A node reports this about itself when it comes to the gate. */
 export interface Testimony {
   readonly node: string;
   readonly history: History | undefined;

@@ -1,4 +1,4 @@
-/** What `lockholm recover` can do on a running server. Each step that changes keys, rights or the log needs the custodians. */
+/** The steps of `lockholm recover` on a running server. Each that changes keys, rights or the log needs the custodians. */
 import { type RequestOptions, writeRequest } from '../custodians/request.ts';
 import { callOperator, OperatorFailure } from '../operator-client.ts';
 import { printNotice, quoteForShell } from '../output.ts';

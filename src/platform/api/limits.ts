@@ -11,7 +11,7 @@ export class QuotaError extends CodedError<'limit' | 'full'> {
   override readonly name = 'QuotaError';
 }
 
-/** By default, one of several accounts may hold this many times the space that is still free. */
+/** One of several accounts may hold this many times the space that is still free, unless it has a limit of its own. */
 const SHARE_RATIO = 8;
 /** The default limit on the HSMs of one of several accounts: AWS's quota for two Regions. */
 const DEFAULT_PROCESSES = 12;

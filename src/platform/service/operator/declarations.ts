@@ -1,5 +1,5 @@
 /**
- * What each operation of the operator's socket reveals, and where it writes. An operation compiles only if it has a
+ * Declares what each operation of the operator's socket reveals, and where it writes. An operation compiles only with a
  * row here. Its need for approval and for an entry in a tenant's log follows from that row, and
  * docs/reference/operator-operations.md is generated from it. Declare the most that any input can cause, including
  * through errors, counts and hashes.
