@@ -13,13 +13,15 @@ interface Options extends RequestOptions {
   readonly yes?: boolean;
   readonly keep?: boolean;
   readonly newLog?: boolean;
+  readonly rows?: string;
 }
 
 export function registerRecover(program: Command, settings: BackupSettings): void {
   const command = program
     .command('recover')
     .description('say what a server has lost or refuses, and bring it back into service')
-    .option('--yes', 'do what is shown; without this, nothing is changed')
+    .option('--yes', 'do what is shown; without this, it is only shown')
+    .option('--rows <digest>', 'the refused rows to accept, as lockholm rows check names them')
     .option('--keep', 'on nodes, keep the database as it is, and accept that later changes are lost')
     .option('--new-log', 'accept the journal as it is, although the server finds nothing wrong with it');
   withRequestOptions(command)
@@ -40,9 +42,13 @@ export function registerRecover(program: Command, settings: BackupSettings): voi
         if (!yes) throw stop();
         if (!(await hold.run(options))) return;
       }
-      const steps = await findSteps(data, newLog);
+      const steps = await findSteps(data, newLog, options.rows);
       for (const step of steps) show(step);
       if (steps.length > 0 && !yes && options.request === undefined) throw stop();
+      if (hold !== undefined && options.request === undefined && steps.some((step) => !step.isAnnounced))
+        throw new Failure(
+          'The hold has ended, and more needs your decision. To continue, run lockholm recover again.',
+        );
       // Each request is approved and run separately.
       for (const step of steps) if (!(await step.run(options))) return;
       if (json) printJson({ Recovered: shown.map(({ finding }) => finding) });

@@ -181,7 +181,9 @@ for (const open of [onSqlite, onPostgres])
 
       const { Digest, Rows } = await check(server);
       assert(Rows.some(({ Kind, Table }) => Kind === 'missing' && Table === 'declaration'));
-      assert.match((await run(server, 'recover', '--yes')).stderr, /cannot do this alone/);
+      for (const rows of [[], ['--rows', 'other']])
+        assert.match((await run(server, 'recover', '--yes', ...rows)).stderr, /No row was accepted/);
+      assert.match((await run(server, 'recover', '--yes', '--rows', Digest)).stderr, /cannot do this alone/);
       await assert.rejects(runApproved(server.data, 'AcceptRows', { Digest: 'other' }), /not the rows/);
       await runApproved(server.data, 'AcceptRows', { Digest });
       await server.kill();

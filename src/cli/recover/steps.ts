@@ -1,5 +1,6 @@
 /** The steps of `lockholm recover` on a running server. Each that changes keys, rights or the log needs the custodians. */
 import { type RequestOptions, writeRequest } from '../custodians/request.ts';
+import { Failure } from '../failure.ts';
 import { callOperator, OperatorFailure } from '../operator-client.ts';
 import { printNotice, quoteForShell } from '../output.ts';
 
@@ -7,16 +8,25 @@ export interface Step {
   /** Sentences that say what was lost or is refused, and what `run` does about it. */
   readonly finding: string;
   readonly remedy: string;
+  /** Whether the step that ends a hold has said that this one follows. */
+  readonly isAnnounced?: true;
   /** Returns false if the step has yet to take effect, as after a request was written. */
   run(options: RequestOptions): Promise<boolean>;
 }
 
 const LOG_PROBLEMS: readonly string[] = ['CheckpointFailing', 'WitnessDisagrees', 'TilesLost'];
 
-/** Returns the steps that are due, in order. With `wantsNewLog` that includes a new log. */
-export async function findSteps(data: string, wantsNewLog: boolean): Promise<readonly Step[]> {
+/**
+ * Returns the steps that are due, in order. With `wantsNewLog` that includes a new log. `inspected` is the
+ * digest of the refused rows that the operator has looked at.
+ */
+export async function findSteps(
+  data: string,
+  wantsNewLog: boolean,
+  inspected?: string,
+): Promise<readonly Step[]> {
   const rows = await callOperator(data, 'CheckRows', {});
-  const accept = rows.Count > 0 || rows.Incomplete ? [acceptRows(data, rows)] : [];
+  const accept = rows.Count > 0 || rows.Incomplete ? [acceptRows(data, rows, inspected)] : [];
   const all = await findProblems(data);
   const problems = all
     .filter(({ Kind }) => LOG_PROBLEMS.includes(Kind))
@@ -57,6 +67,7 @@ const promote = (
   data: string,
   { RestoredTo, UpToDate }: { RestoredTo: string; UpToDate: boolean },
 ): Step => ({
+  isAnnounced: true,
   finding: `The server now has the state of ${RestoredTo}, and its accounts are suspended until this last step.`,
   remedy: UpToDate
     ? 'This makes it the real server, stops any other that writes to its repository, and resumes all accounts.'
@@ -77,6 +88,7 @@ const promote = (
 const acceptRows = (
   data: string,
   { Count, Incomplete, Digest }: { Count: number; Incomplete: boolean; Digest: string },
+  inspected: string | undefined,
 ): Step => ({
   finding:
     `Rows that contradict the journal: ${Count}${Incomplete ? ', and perhaps others' : ''}. ` +
@@ -84,6 +96,11 @@ const acceptRows = (
   remedy: 'This uses them as they are, which may undo revocations. It is better to put the right rows back.',
   async run(options) {
     if (await writeRequest(data, 'AcceptRows', { Digest }, options)) return false;
+    // Other rows may have been put back since the operator looked.
+    if (inspected !== Digest)
+      throw new Failure(
+        'No row was accepted. Look at them with lockholm rows check, and add --rows with its digest.',
+      );
     const accepted = await callOperator(data, 'AcceptRows', { Digest });
     printNotice(
       `Rows accepted: ${accepted.Count}. Restart the server, or every node. Then repeat the changes that were undone.`,
