@@ -187,6 +187,7 @@ test('destroyed material, SSE-C and keys yield statements, even if the material 
   await before.load();
   await later.destroy();
   const { items } = await produce(order);
+  assert.deepEqual(await results(order), ['impossible', 'impossible', 'impossible', 'refused', 'impossible']);
   for (const [i, reason] of [/destroyed/, /destroyed/, /SSE-C/, /never disclosed/, /HSM/].entries()) {
     assert.equal(items[i].content, undefined);
     assert.match(items[i].statement.reason, reason);
