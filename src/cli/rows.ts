@@ -38,7 +38,7 @@ async function check({ data, json }: Options): Promise<void> {
           : []),
         'Find out who can write to the database. Then put the right rows back, or restore a backup.',
         'Delete a revived row, and copy an old or missing one from a backup: docs/operate/refused-rows.md',
-        `To use them as they are (digest ${Digest}), which may undo revocations: lockholm recover`,
+        `To use them as they are (digest ${Digest}), which may undo revocations: lockholm recover --rows ${Digest}`,
       ].join('\n'),
     );
   if (Held) throw new Failure(`No row is refused now, but some were at the start. ${RESTART}`);
