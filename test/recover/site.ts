@@ -6,6 +6,7 @@ import { type AddressInfo, connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { KMS } from '@aws-sdk/client-kms';
 import { initRepository } from '../../src/backup/repository/folder.ts';
 import { callOperator } from '../../src/cli/operator-client.ts';
@@ -13,6 +14,7 @@ import { until } from '../../tools/cluster/checker.ts';
 import { reservePorts } from '../support/free-address.ts';
 import { STORE_SIZE, startNodes } from '../support/nodes.ts';
 import { sql, startPostgres, type TestPostgres } from '../support/postgres.ts';
+import { processesOf } from '../support/processes.ts';
 
 const Plaintext = Buffer.from('secret');
 
@@ -61,6 +63,27 @@ export async function startSite(started: AsyncDisposableStack, count: number, ha
       const standby = await startDatabase({ standbyOf: primary.url });
       await standby.stop();
       return standby;
+    },
+    /**
+     * Ends the primary after `calls`, and returns a standby that lacks their events, but no checkpoint. The leader signs
+     * one each minute, and losing that needs a person. So if the tree has changed meanwhile, this starts again.
+     */
+    async crashLosingOnlyEvents(calls: () => Promise<unknown>): Promise<TestPostgres> {
+      const tree = "SELECT id, version FROM lockholm.stored_row WHERE tbl = 'log-tree' ORDER BY id";
+      for (;;) {
+        const before = await sql(primary.url, tree);
+        const standby = await this.laggingStandby();
+        await calls();
+        const fronts = cluster.nodes.flatMap(({ pid }) => processesOf(pid, 'server/front'));
+        for (const pid of fronts) process.kill(pid, 'SIGSTOP');
+        try {
+          if (!isDeepStrictEqual(await sql(primary.url, tree), before)) continue;
+          await primary.stop('immediate');
+          return standby;
+        } finally {
+          for (const pid of fronts) process.kill(pid, 'SIGCONT');
+        }
+      }
     },
     /** Ends the primary as in a crash, and leads the nodes to the standby. */
     async failOver(standby: TestPostgres, beforeNodes?: () => Promise<unknown>): Promise<void> {

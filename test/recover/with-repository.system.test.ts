@@ -99,14 +99,15 @@ test('a kill at each stage of rolling forward is survived', async () => {
 
 test('a failover that loses only events needs no person, although the repository is away', async () => {
   await ledger.round(kms);
-  const standby = await site.laggingStandby();
-  await kms.listKeys({});
   const points = () => readdirSync(join(site.repository, 'points')).length;
-  // The first of these points may have been cut before the call.
-  for (const _ of [1, 2]) {
-    const before = points();
-    await until('a point is written', () => kms.listKeys({}).then(() => points() > before));
-  }
+  const standby = await site.crashLosingOnlyEvents(async () => {
+    await kms.listKeys({});
+    // The first of these points may have been cut before the call.
+    for (const _ of [1, 2]) {
+      const before = points();
+      await until('a point is written', () => kms.listKeys({}).then(() => points() > before));
+    }
+  });
   renameSync(site.repository, `${site.repository}-away`);
   await site.failOver(standby);
   await until('the node serves', () => kms.listKeys({}).catch(() => false));

@@ -26,8 +26,7 @@ const run = (...args: string[]) => lockholm([...args, '--data', node.data]);
 
 test('if only events were lost, the node serves again and records a gap in every account', async () => {
   await establishCustodians(node.data);
-  const standby = await site.laggingStandby();
-  await encrypt();
+  const standby = await site.crashLosingOnlyEvents(encrypt);
   // A writer of the database can neither hide the gap, nor choose its times.
   const forged = { number: 1, from: Date.now(), to: Date.now(), isRolledForward: true, mac: 'AAAA' };
   const failed = Date.now();
