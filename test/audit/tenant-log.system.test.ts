@@ -50,8 +50,19 @@ const client = (credentials = acme, region = 'us-east-1') =>
   new ApiClient({ endpoint: new URL(server.endpoint), region, credentials, ca: undefined });
 const lookup = (input: cloudTrail.LookupEventsRequest, by = client()) =>
   by.call(cloudTrail, 'LookupEvents', input);
-const list = async (Filter: model.EventFilter, by = acme) =>
-  (await client(by).call(model, 'ListEvents', { Filter })).Events;
+
+/** Returns the events of all pages. A page ends after a fixed time, however few events it has. */
+async function allEvents<T>(
+  read: (token: { NextToken?: string }) => Promise<{ Events?: readonly T[]; NextToken?: string }>,
+  token = {},
+): Promise<readonly T[]> {
+  const { Events = [], NextToken } = await read(token);
+  return NextToken === undefined ? Events : [...Events, ...(await allEvents(read, { NextToken }))];
+}
+const lookupAll = (input: cloudTrail.LookupEventsRequest, by = client()) =>
+  allEvents((token) => lookup({ ...input, ...token }, by));
+const list = (Filter: model.EventFilter, by = acme) =>
+  allEvents((token) => client(by).call(model, 'ListEvents', { Filter, ...token }));
 
 async function createUser(by: Credentials, UserName: string): Promise<Credentials> {
   await call(by, 'iam:CreateUser', { UserName });
@@ -99,9 +110,7 @@ test('the commands of docs/use/log.md work without the data folder', async () =>
 
 test('LookupEvents filters by each attribute, by time and by Region, and omits data events', async () => {
   const names = async (AttributeKey: cloudTrail.LookupAttributeKey, AttributeValue: string) =>
-    (await lookup({ LookupAttributes: [{ AttributeKey, AttributeValue }] })).Events?.map(
-      (each) => each.EventName,
-    );
+    (await lookupAll({ LookupAttributes: [{ AttributeKey, AttributeValue }] })).map((each) => each.EventName);
   await call(guest, 'sts:GetCallerIdentity');
   const { EventId = '', EventTime = 0 } = (await lookup({ MaxResults: 1 })).Events?.[0] ?? {};
   assert.deepEqual(await names('EventId', EventId), ['GetCallerIdentity']);
@@ -110,13 +119,13 @@ test('LookupEvents filters by each attribute, by time and by Region, and omits d
   assert.deepEqual(await names('EventSource', 'sts.amazonaws.com'), ['GetCallerIdentity']);
   assert.deepEqual(await names('ResourceName', 'invoices'), ['CreateBucket']);
   assert.deepEqual(await names('ResourceType', 'AWS::S3::Bucket'), ['CreateBucket']);
-  assert.equal((await names('ReadOnly', 'false'))?.[0], 'CreateAccessKey');
-  const { Events = [] } = await lookup({ StartTime: EventTime, EndTime: EventTime });
+  assert.equal((await names('ReadOnly', 'false'))[0], 'CreateAccessKey');
+  const Events = await lookupAll({ StartTime: EventTime, EndTime: EventTime });
   assert.ok(
     Events.some((each) => each.EventId === EventId) && Events.every((each) => each.EventTime === EventTime),
   );
   assert.deepEqual(
-    (await lookup({}, client(acme, 'eu-west-1'))).Events?.map((each) => each.EventName),
+    (await lookupAll({}, client(acme, 'eu-west-1'))).map((each) => each.EventName),
     ['CreateAccount'],
   );
   const [read] = await list({ Category: 'Data' });

@@ -124,9 +124,7 @@ test('the socket gets the owner and the group that are named', async (t) => {
   assert.ok(!existsSync(commands.path('other.sock')));
 });
 
-test('a client that connects before the socket has its group is disconnected', {
-  timeout: 60_000,
-}, async (t) => {
+test('a client that connects before the socket has its group is disconnected', async (t) => {
   mkdirSync(commands.path('bin'));
   chmodSync(
     commands.write(

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { readyPath, recoveringPath, replaceData } from '../../src/backup/recover/replace-data.ts';
 import { initRepository } from '../../src/backup/repository/folder.ts';
+import { callOperator } from '../../src/cli/operator-client.ts';
 import { Client } from '../../tools/cluster/client.ts';
 import { filesIn } from '../backup/site.ts';
 import { lockholm } from '../support/command-line.ts';
@@ -31,6 +32,8 @@ test('it is held, and one command rolls it forward', async () => {
     started.adopt(await startProcess({ data, args }), async (open) => void (await open.stop()));
   const first = await start();
   const credentials = await createRootKey(data);
+  // The log's ids count as a change. Otherwise any later server creates them that runs when a checkpoint is due.
+  await callOperator(data, 'CreateCheckpoint', {});
   await first.stop();
   for (const copy of [snapshot, join(folder, 'diverged')]) await cp(data, copy, { recursive: true });
   const second = await start();
@@ -65,8 +68,7 @@ test('if it has made changes of its own meanwhile, the accounts stay suspended',
     open.stop(),
   );
   const { stdout, stderr } = await lockholm(['recover', '--yes', '--data', data]);
-  // A slow start may also have created the log's ids.
-  assert.match(stderr, /LOST: [12] changes to keys or rights.*needs a new repository/s);
+  assert.match(stderr, /LOST: 1 changes to keys or rights.*needs a new repository/s);
   assert.match(stdout, /later changes are lost/);
 });
 

@@ -42,7 +42,8 @@ test('a restart of PostgreSQL restarts no front, and leaves no gap', async () =>
   await site.primary().start();
   for (const each of [kms, otherKms])
     await until('the node serves', () => each.listKeys({}).catch(() => false));
-  for (const node of site.nodes) assert.doesNotMatch(node.logged(), /the front restarts|has lost/);
+  for (const node of site.nodes)
+    assert.doesNotMatch(node.logged(), /the front restarts|the database has lost/);
 });
 
 test('after a failover under load the nodes serve again unattended, with every key and revocation', async (t) => {
@@ -76,14 +77,17 @@ test('a kill at each stage of rolling forward is survived', async () => {
     'DELETE FROM lockholm.change',
     'SET gap = NULL',
   ];
+  let killed = 0;
   site.link.passes = (statement) => {
-    const isDue = stages.length > 0 && statement.includes(stages[0] ?? '');
-    if (isDue && stages.shift()) signalFront('SIGKILL');
-    return !isDue;
+    if (stages.length === 0 || !statement.includes(stages[0] ?? '')) return true;
+    stages.shift();
+    killed = Date.now();
+    signalFront('SIGKILL');
+    return false;
   };
   await site.failOver(standby);
   await until('every stage was reached', () => stages.length === 0);
-  await untilRecovered([first], Date.now());
+  await untilRecovered([first], killed);
   await ledger.round(kms);
   await ledger.assertKept(kms);
   assert.equal((await callOperator(first.data, 'CreateCheckpoint', {})).Origin, Origin);

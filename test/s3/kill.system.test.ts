@@ -27,7 +27,9 @@ const bodyOf = (name: string): Buffer =>
 const files = () =>
   readdirSync(join(data, 'objects'), { recursive: true })
     .map((name) => join(data, 'objects', String(name)))
-    .filter((path) => !/\/(?:packs|removed)/.test(path) && statSync(path).isFile());
+    .filter(
+      (path) => !/\/(?:packs|removed)/.test(path) && statSync(path, { throwIfNoEntry: false })?.isFile(),
+    );
 
 const PART = Buffer.concat([pattern(5 * 1024 * 1024), Buffer.from('a first part')]);
 const LAST = Buffer.from('the last part');
@@ -179,8 +181,5 @@ test('nothing acknowledged is lost, and no orphaned file is left', folderOnly, a
   const inParts = 2 * uploads.filter(({ completed }) => completed).length;
   const large = (await s3('GET', '/kill?list-type=2&prefix=large')).text.match(/<Contents>/g)?.length ?? 0;
   const listed = large + inParts + kept;
-  const left = () => files().length;
-  for (let tries = 0; left() !== listed && tries < 200; tries++)
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  assert.equal(left(), listed);
+  await waitFor(`${listed} files`, async () => files().length === listed);
 });

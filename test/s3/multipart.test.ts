@@ -337,8 +337,7 @@ test('uploading a part again during completion does not lose the content', async
     const again = [1, 2, 3].map(() => s3('PUT', `${path}?partNumber=1&uploadId=${id}`, { body: last }));
     await delay(round % 4);
     const [done, twice] = await Promise.all([complete(path, id, [part]), complete(path, id, [part])]);
-    // A completion that takes long sends white space after the XML declaration.
-    assert.equal(twice.text.replace(/\n\s+/, '\n'), done.text.replace(/\n\s+/, '\n'));
+    assert.equal(twice.text, done.text);
     await Promise.all(again);
     assert.equal((await ok('GET', path)).text, 'the end');
   }

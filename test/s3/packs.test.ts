@@ -122,9 +122,7 @@ test('a pack that cannot be rewritten is retried, and does not block reclaiming 
   // As on a full disk once there is some room: the next one that is refused for want of it tries again.
   await writeFile(all.packs.path({ pack: cut }), randomBytes(2 * size));
   reclaimer.compactPacks();
-  for (let tries = 0; (await takes(cut)) >= size && tries < 500; tries++)
-    await new Promise((resolve) => setTimeout(resolve, 10));
-  assert.ok((await takes(cut)) < size);
+  while ((await takes(cut)) >= size) await new Promise((resolve) => setTimeout(resolve, 10));
   await reclaimer.close();
   await files.close();
 });

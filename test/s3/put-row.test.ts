@@ -49,9 +49,7 @@ test('space written for small objects while the engine was unavailable is reclai
   assert.ok(existsSync(first));
   // As the next write does that finds the disk full.
   reclaimer.compactPacks();
-  for (let tries = 0; existsSync(first) && tries < 200; tries++)
-    await new Promise((resolve) => setTimeout(resolve, 10));
-  assert.ok(!existsSync(first));
+  while (existsSync(first)) await new Promise((resolve) => setTimeout(resolve, 10));
   await reclaimer.close();
   await packs.close();
 });

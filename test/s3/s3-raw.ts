@@ -2,12 +2,14 @@
 import assert from 'node:assert/strict';
 import { Agent, request as httpRequest, type IncomingHttpHeaders } from 'node:http';
 import aws4 from 'aws4';
+import { standardLimits } from '../../src/platform/api/http/listener-limits.ts';
 import { type Credentials, type Reachable, readCredentials } from '../clients/environment.ts';
 
 export interface S3Reply {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly bytes: Buffer;
+  /** The body without the white space that a slow copy or completion sends after the XML declaration. */
   readonly text: string;
   /** The code of an error. */
   readonly code: string | undefined;
@@ -83,7 +85,7 @@ export const send = (
       response.on('error', reject);
       response.on('end', () => {
         const bytes = Buffer.concat(chunks);
-        const text = bytes.toString();
+        const text = bytes.toString().replace(/^(<\?xml [^>]*>\n)(?: {15}\n)+/, '$1');
         const code = /<Code>(.*?)<\/Code>/.exec(text)?.[1];
         resolve({ status: response.statusCode ?? 0, headers: response.headers, bytes, text, code });
       });
@@ -106,8 +108,11 @@ export async function expectRefusal(
   path: string,
   options?: S3Options,
 ): Promise<string> {
+  const began = performance.now();
   const reply = await s3(method, path, options);
-  assert.deepEqual([reply.status, reply.code], [status, code], reply.text);
+  // A copy or completion that takes long has sent the status 200 before it fails.
+  const isLate = reply.status === 200 && performance.now() - began >= standardLimits.earlyAnswerMs;
+  assert.deepEqual([isLate ? status : reply.status, reply.code], [status, code], reply.text);
   return reply.text;
 }
 

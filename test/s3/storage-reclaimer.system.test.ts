@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { readdirSync, renameSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
+import { waitFor } from '../support/cloudhsm.ts';
 import { folderOnly, startServer, type TestServer } from '../support/server.ts';
 import { pattern } from './object-file.ts';
 import { expectPut, expectRefusal, type S3Call, s3Caller } from './s3-raw.ts';
@@ -35,9 +36,7 @@ test('repeatedly overwritten small objects use bounded disk space', folderOnly, 
       Array.from({ length: 16 }, (_, i) => expectPut(s3, `/room/${i}`, bodyOf(round * 100 + i))),
     );
   // 72 MB were written, of which less than 1 MB is in use.
-  for (let tries = 0; room() > 48 * MIB && tries < 500; tries++)
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  assert.ok(room() <= 48 * MIB, `${room()} bytes`);
+  await waitFor('the packs to shrink', async () => room() <= 48 * MIB);
   for (let i = 0; i < 16; i++)
     assert.ok((await s3('GET', `/room/${i}`)).bytes.equals(bodyOf((rounds - 1) * 100 + i)), `${i}`);
   assert.equal((await s3('GET', '/room/first')).text, 'written once');

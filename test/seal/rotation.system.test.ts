@@ -17,7 +17,7 @@ import { decodeState } from '../../src/seal/domain-keys/state-row.ts';
 import { recordSealUser, usersNotePath } from '../../src/seal/supervisor/owner.ts';
 import { startSite, until } from '../backup/site.ts';
 import { credentialsIn, succeeded } from '../support/any-service.ts';
-import { HsmUser } from '../support/cloudhsm.ts';
+import { HsmUser, ZONES } from '../support/cloudhsm.ts';
 import { lockholm } from '../support/command-line.ts';
 import { approvedRequest, establishCustodians, runFile } from '../support/custodians.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';
@@ -73,7 +73,7 @@ async function nothingIsLost(): Promise<void> {
 
 const user = new HsmUser(site.server());
 const { id: cluster, hsm } = await user.active({ TagList: [{ Key: 'lockholm:mode', Value: 'unattended' }] });
-await user.join(cluster, hsm);
+await user.hsmReaches(cluster, await user.createHsm(cluster, ZONES[1]), 'ACTIVE');
 await (await user.login(cluster, hsm)).call('createUser', {
   user: 'kmsuser',
   role: 1,

@@ -9,6 +9,7 @@ import { KMS } from '@aws-sdk/client-kms';
 import { S3 } from '@aws-sdk/client-s3';
 import { AwsClient } from 'aws4fetch';
 import { callOperator } from '../../src/cli/operator-client.ts';
+import { until } from '../../tools/cluster/checker.ts';
 import { lockholm } from '../support/command-line.ts';
 import { startNodes } from '../support/nodes.ts';
 import { POSTGRES_PASSWORD, startPostgres } from '../support/postgres.ts';
@@ -124,8 +125,9 @@ test('without the database, calls get 503 and readiness fails, until it is back'
   assert.equal(JSON.parse(json.stdout).Problems[0].Kind, 'DatabaseUnavailable');
   assert.match(wait.stderr, /not ready after 1 s: the database does not answer/);
   await postgres.start();
+  // The nodes first check that the database has lost nothing.
+  await until('the node is healthy', async () => (await fetch(`${a.endpoint}/healthz`)).status === 200);
   await onA.encrypt({ KeyId: 'alias/first', Plaintext });
-  assert.equal((await fetch(`${a.endpoint}/healthz`)).status, 200);
 });
 
 test('a node keeps no secret on its disk or in its log', () => {

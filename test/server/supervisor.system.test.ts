@@ -18,12 +18,13 @@ let supervisor: ChildProcess | undefined;
 beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), 'lockholm-test-'));
 });
-afterEach(() => {
-  supervisor?.kill('SIGKILL');
-  rmSync(folder, { recursive: true, force: true });
+afterEach(async () => {
+  if (supervisor?.kill('SIGKILL')) await once(supervisor, 'exit');
+  // The front outlives its supervisor by a moment, and may still write a file.
+  rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
 });
 
-function start(mode = 'plain', drainMs = 5_000): ChildProcess {
+function start(mode = 'plain', drainMs = 60_000): ChildProcess {
   createSealFile(join(folder, 'seal'));
   const arguments_ = [fixture, folder, mode, String(drainMs)];
   supervisor = spawn(process.execPath, arguments_, { stdio: ['ignore', 'ignore', 'inherit'] });
@@ -31,7 +32,7 @@ function start(mode = 'plain', drainMs = 5_000): ChildProcess {
 }
 
 async function until<T>(what: string, look: () => Promise<T | undefined> | T | undefined): Promise<T> {
-  for (let attempt = 0; attempt < 1_000; attempt += 1) {
+  for (let attempt = 0; attempt < 10_000; attempt += 1) {
     const seen = await look();
     if (seen !== undefined) return seen;
     await sleep(10);

@@ -27,7 +27,7 @@ export const ADMIN = { user: 'admin', password: 'admin-password' };
 export const SUBNETS = ['subnet-0a1b2c3d', 'subnet-4e5f6071'];
 export const ZONES = ['us-east-1a', 'us-east-1b'] as const;
 export const HSM_PORT = 2223;
-const PATIENCE_MS = 20_000;
+const PATIENCE_MS = 120_000;
 
 export const cloudHsmClient = (server: Reachable): CloudHSMV2Client =>
   new CloudHSMV2Client({

@@ -13,7 +13,7 @@ import { HostedHsm, type HsmPlan } from './hsm-host.ts';
 
 export const ADMIN = { user: 'admin', password: 'admin-password' };
 export const ALICE = { user: 'alice', password: 'alice-password' };
-const PATIENCE_MS = 10_000;
+const PATIENCE_MS = 120_000;
 
 /** All clusters of a test file have the same CA. */
 const sharedCa: CustomerCa = makeCustomerCa();

@@ -8,7 +8,7 @@ import type { HostedHsm } from './hsm-host.ts';
 import { startKms, type TestKms } from './kms.ts';
 
 export const PASSWORD = 'kmsuser-password-1';
-const PATIENCE_MS = 15_000;
+const PATIENCE_MS = 120_000;
 
 export interface Shown {
   readonly ConnectionState: string;

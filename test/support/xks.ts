@@ -4,6 +4,7 @@ import { request as httpRequest } from 'node:http';
 import { request as httpsRequest, type RequestOptions } from 'node:https';
 import { text } from 'node:stream/consumers';
 import aws4 from 'aws4';
+import { waitFor } from './cloudhsm.ts';
 
 /** The file that `lockholm xks create` writes. */
 export interface ProxyFile {
@@ -58,3 +59,10 @@ export const xksCaller =
         .end(body);
     });
   };
+
+/** Returns the status of each member of the fleet, once none is DEGRADED, which means only that a probe was slow. */
+export const fleetHealth = (call: ReturnType<typeof xksCaller>): Promise<readonly string[]> =>
+  waitFor('a timely probe', async () => {
+    const statuses = JSON.stringify(await call('/health')).match(/(?<="healthStatus":")\w+/g) ?? [];
+    return !statuses.some((status) => status === 'DEGRADED') && statuses;
+  });

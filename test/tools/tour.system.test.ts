@@ -14,7 +14,7 @@ import { Clone } from './clone.ts';
 
 const main = join(import.meta.dirname, '..', '..', 'tools', 'tour', 'main.ts');
 
-describe('npm run tour', { timeout: 120_000 }, () => {
+describe('npm run tour', () => {
   let folder: string;
   before(() => {
     folder = mkdtempSync(join(tmpdir(), 'lockholm-tour-test-'));

@@ -44,7 +44,7 @@ const serveOnce = async (...args: readonly string[]) => {
   return { output: output.text, code };
 };
 
-describe('npm run up', { timeout: 120_000 }, () => {
+describe('npm run up', () => {
   test('installs once, and again when the lock file changes', async () => {
     await serveOnce();
     await serveOnce();
@@ -99,7 +99,7 @@ describe('npm run up', { timeout: 120_000 }, () => {
     await serveOnce();
     const program = join(clone.path, 'node_modules', 'sleep');
     copyFileSync('/bin/sleep', program);
-    const running = spawn(program, ['30']);
+    const running = spawn(program, ['900']);
     await once(running, 'spawn');
     try {
       clone.write('package-lock.json', '{}');

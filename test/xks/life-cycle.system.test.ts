@@ -11,11 +11,12 @@ import { FIRST_ACCOUNT } from '../../src/core/ids.ts';
 import { s3Caller } from '../s3/s3-raw.ts';
 import { anyCaller, credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
+import { freeAddress } from '../support/free-address.ts';
 import { fileNeedsOneServer } from '../support/one-server.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startServer } from '../support/server.ts';
 import { createToken } from '../support/tokens.ts';
-import { xksCaller } from '../support/xks.ts';
+import { fleetHealth, xksCaller } from '../support/xks.ts';
 
 await fileNeedsOneServer('uses --devices; nodes.system.test.ts has the proxy on nodes');
 await requirePrograms('softhsm2-util');
@@ -24,7 +25,7 @@ const folder = mkdtempSync(join(tmpdir(), 'lockholm-xks-'));
 const [data, devices] = [join(folder, 'data'), join(folder, 'devices.yaml')];
 const token = createToken('softhsm');
 writeFileSync(devices, JSON.stringify({ token: { ...token.settings, account: FIRST_ACCOUNT } }));
-const flags = ['--xks-listen=127.0.0.1:0', '--admin-listen=127.0.0.1:0', `--devices=${devices}`];
+const flags = [`--xks-listen=${await freeAddress()}`, '--admin-listen=127.0.0.1:0', `--devices=${devices}`];
 let server = await startServer({ data, args: flags });
 after(async () => {
   await server.stop();
@@ -102,7 +103,7 @@ for (const [store, ...more] of [
     assert.equal(changed.errorName, 'InvalidCiphertextException');
     await command('key-store', 'disconnect', store);
     assert.equal((await call(`/keys/${store}/decrypt`, made)).errorName, 'InvalidStateException');
-    assert.match(JSON.stringify(await call('/health')), /UNAVAILABLE"\}\]/);
+    assert.equal((await fleetHealth(call)).at(-1), 'UNAVAILABLE');
   });
 
 test('after a restore the proxy is suspended with its account, and then decrypts as before', async () => {

@@ -15,7 +15,7 @@ import { waitFor } from '../support/cloudhsm.ts';
 import { lockholm } from '../support/command-line.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startServer, type TestServer } from '../support/server.ts';
-import { type ProxyFile, requestMetadata, type XksAnswer, xksCaller } from '../support/xks.ts';
+import { fleetHealth, type ProxyFile, requestMetadata, type XksAnswer, xksCaller } from '../support/xks.ts';
 
 await requirePrograms('openssl');
 
@@ -91,7 +91,7 @@ test('one command creates proxy, key and credential, and prints no secret', asyn
   [endpoint, KeyId] = [proxy.UriEndpoint, proxy.Keys[0].KeyArn];
   call = xksCaller(endpoint, file, tls);
   allowed = JSON.parse((await json('kms:GetKeyPolicy', { KeyId })).Policy).Statement;
-  assert.partialDeepStrictEqual(await call('/health'), { ekmFleetDetails: [{ healthStatus: 'ACTIVE' }] });
+  assert.deepEqual(await fleetHealth(call), ['ACTIVE']);
   assert.deepEqual(await call('/keys/aws/metadata'), {
     status: 200,
     keySpec: 'AES_256',
