@@ -12,15 +12,17 @@ type Answer = readonly [id: number, value?: unknown, failure?: string, code?: un
 
 /** A process that has work and is silent for this long is killed. */
 const HUNG_MS = 60_000;
+/** Loading the program counts as progress for this long. On a busy machine it takes seconds, although nothing hangs. */
+const LOADING_MS = 20_000;
 
 /** Starts the process at the first call, and again after it has ended. */
 export class CallProcess {
-  /** When the process last made progress, by `performance.now`. */
-  lastProgress = 0;
   readonly #start: () => ChildProcess;
   readonly #calls = new PendingCalls<unknown>();
   #child: ChildProcess | undefined;
   #busySince = 0;
+  /** It lies in the future while the program loads. */
+  #progressedAt = 0;
 
   /** `settings` is the first message to the process. Arguments would be visible to all users of the machine. */
   constructor(program: string, settings: object) {
@@ -33,6 +35,11 @@ export class CallProcess {
       child.send(settings);
       return child;
     };
+  }
+
+  /** When the process last made progress, by `performance.now`. */
+  get lastProgress(): number {
+    return Math.min(performance.now(), this.#progressedAt);
   }
 
   /** For how many milliseconds the process has had work without making progress. */
@@ -57,6 +64,7 @@ export class CallProcess {
 
   #spawn(): ChildProcess {
     const child = this.#start();
+    this.#progressedAt = performance.now() + LOADING_MS;
     const stopWatching = repeat(1000, () => this.silentMs > HUNG_MS && this.kill());
     const ended = (): void => {
       stopWatching();
@@ -69,7 +77,7 @@ export class CallProcess {
       .on('error', ended)
       .on('message', (message) => {
         const [id, value, failure, code] = message as Answer;
-        this.lastProgress = performance.now();
+        this.#progressedAt = performance.now();
         if (failure === undefined) this.#calls.take(id)?.resolve(value);
         else this.#calls.take(id)?.reject(Object.assign(new Error(failure), { code }));
       });
@@ -86,6 +94,7 @@ export function serveCalls<Settings>(create: (settings: Settings, progress: () =
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => undefined);
   process.on('message', async (message) => {
     if (methods === undefined) {
+      send([0]);
       methods = { ...create(message as Settings, () => send([0])) };
       return;
     }
