@@ -53,7 +53,9 @@ const lookup = (input: cloudTrail.LookupEventsRequest, by = client()) =>
 
 /** Returns the events of all pages. A page ends after a fixed time, however few events it has. */
 async function allEvents<T>(
-  read: (token: { NextToken?: string }) => Promise<{ Events?: readonly T[]; NextToken?: string }>,
+  read: (token: {
+    NextToken?: string;
+  }) => Promise<{ Events?: readonly T[] | undefined; NextToken?: string | undefined }>,
   token = {},
 ): Promise<readonly T[]> {
   const { Events = [], NextToken } = await read(token);
