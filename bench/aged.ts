@@ -58,7 +58,7 @@ function report(line: string, isWithinLimits: boolean): void {
 }
 
 async function withServer(work: (server: TestServer) => Promise<unknown>): Promise<void> {
-  const server = await startProcess({ data, args: ['--key-quota', String(keys + 1000)] });
+  const server = await startProcess({ data, args: ['--key-quota', String(2 * keys)] });
   await work(server).finally(() => server.stop());
 }
 
