@@ -25,6 +25,7 @@ const ALLOWED_WHILE_PAUSED = ['GetStatus', 'BeginHandOver', 'DescribeHandOver', 
 
 export class HandOver {
   readonly #rows: FrontRows;
+  readonly #listeners = new Set<() => void>();
   #record: HandOverRecord | undefined;
 
   private constructor(rows: FrontRows) {
@@ -72,7 +73,14 @@ export class HandOver {
   /** A single server has no change feed, so each commit of the row MUST be followed by this. */
   readonly load = coalesceRuns(async () => {
     this.#record = (await this.read())?.value;
+    for (const listener of this.#listeners) listener();
   });
+
+  /** Calls `listener` after each load, before any call sees the new state. Returns a function that removes it. */
+  onLoad(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
 
   async read(): Promise<Stored<HandOverRecord> | undefined> {
     return (await this.#rows.getTogether([[handOverTable, HAND_OVER_ROW]]))[0];

@@ -29,34 +29,47 @@ export function runHandOvers(parts: HandOverParts): () => Promise<void> {
   const report = (error: Error) => parts.log.warn('the hand-over is delayed', { error });
   const loop = { tickMs: TICK_MS, report };
   const stopping = new AbortController();
-  void repeatSerially(loop, stopping.signal, follower(parts));
+  const applyToHosts = hostPauser(parts);
+  // Volumes and HSMs resume together with calls. The loop retries and reports a failure.
+  const stopListening = parts.handOver.onLoad(() => void applyToHosts().catch(() => undefined));
+  void repeatSerially(loop, stopping.signal, () => follow(parts, applyToHosts));
   const stopLeading = parts.leader.whileLeading(({ signal }) => {
     void repeatSerially(loop, signal, () => lead(parts, signal));
     return () => undefined;
   });
   return () => {
+    stopListening();
     stopping.abort();
     return stopLeading();
   };
 }
 
-/** Returns the work of every node. A node refuses calls from the moment that it has loaded the row. */
-function follower({ handOver, attachments, localHsms, node }: HandOverParts): () => Promise<void> {
+/** Returns a function that pauses or resumes volumes and local HSMs as the row requires, and resolves when they have. */
+function hostPauser({ handOver, attachments, localHsms }: HandOverParts): () => Promise<unknown> {
   let wasPaused: boolean | undefined = false;
-  return async () => {
-    const { record, isPaused } = handOver;
-    if (isPaused !== wasPaused) {
+  let applied: Promise<unknown> = Promise.resolve();
+  return () => {
+    const { isPaused } = handOver;
+    if (isPaused === wasPaused) return applied;
+    wasPaused = isPaused;
+    applied = Promise.all([
+      isPaused ? attachments.pause() : attachments.resume(),
+      localHsms?.pauseClients(isPaused),
+    ]).catch((error: unknown) => {
       // After a failure, the state of the host is not known.
       wasPaused = undefined;
-      await Promise.all([
-        isPaused ? attachments.pause() : attachments.resume(),
-        localHsms?.pauseClients(isPaused),
-      ]);
-      wasPaused = isPaused;
-    }
-    if (record?.stage === 'draining' && !record.paused.includes(node))
-      await handOver.update(record, ({ paused }) => ({ paused: [...paused, node] }));
+      throw error;
+    });
+    return applied;
   };
+}
+
+/** Does the work of every node. A node refuses calls from the moment that it has loaded the row. */
+async function follow({ handOver, node }: HandOverParts, applyToHosts: () => Promise<unknown>) {
+  const { record } = handOver;
+  await applyToHosts();
+  if (record?.stage === 'draining' && !record.paused.includes(node))
+    await handOver.update(record, ({ paused }) => ({ paused: [...paused, node] }));
 }
 
 async function lead(parts: HandOverParts, term: AbortSignal): Promise<void> {
