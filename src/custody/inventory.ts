@@ -144,7 +144,7 @@ export const dataFolderFiles: Files = [
     { harmless: 'It opens nothing stored. To impersonate the server, a client must call the thief.' },
   ],
   [/^(?:journal|volume-captures|hsm-marks)\//, noSecret],
-  [/^(?:history|recover)\.json$/, noSecret],
+  [/^(?:history|recover)\.json(?:\.\d+\.new)?$/, noSecret],
   [/^(?:replaced|recovering)\//, 'rows'],
   [/^(?:front-)?lock\.(?:db|db-journal|pid)$/, noSecret],
   [/^(?:VERSION|node|config|erasure-failed|restore\.json|unsaved-keys\.json|later-calls\.jsonl)$/, noSecret],

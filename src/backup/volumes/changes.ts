@@ -54,7 +54,7 @@ export class VolumeChanges {
   readonly #saved = new Set<string>();
   /** The ids of the full captures whose successors are in the repository. */
   readonly #obsolete = new Set<string>();
-  /** Counts the differential captures of this session, and has the count at each volume's last one. */
+  /** Counts the captures that this session has taken or dropped, and has the count at each volume's last one. */
   readonly #taken = { count: 0, byVolume: new Map<string, number>() };
   #isFirstRound = true;
   #blocks = 0;
@@ -99,6 +99,8 @@ export class VolumeChanges {
     const ids = new Set(dropped.map(({ id }) => id));
     const differences = (await captures.list()).filter(isDifferential).filter(({ base }) => ids.has(base));
     await captures.drop(dropped);
+    // A round that listed the captures before this must list them again.
+    for (const { disk } of dropped) this.#taken.byVolume.set(disk, ++this.#taken.count);
     for (const id of ids) for (const set of [this.#obsolete, this.#saved]) set.delete(id);
     if (differences.length > 0) await writePoint();
     for (const capture of differences) await this.#removeCopies(capture);

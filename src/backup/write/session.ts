@@ -237,7 +237,6 @@ export async function openSession(
         await writer.copied();
         snapshots = await listSnapshots(repository, source);
       }
-      const time = source.clock.now();
       const last = snapshots.at(-1);
       const interval = last?.lost === 0 && !hasLostContent ? DAY_MS : RETRY_SNAPSHOT_MS;
       if (isSuccessor) repository.rereadRemovals();
@@ -246,7 +245,7 @@ export async function openSession(
         isSuccessor ||
         last?.timeline !== source.timeline() ||
         (await hasGapAfter(last)) ||
-        Math.abs(time - last.time) >= interval;
+        Math.abs(source.clock.now() - last.time) >= interval;
       const { obsolete, failed } = await source.captures.take(isDue);
       if (obsolete.length > 0) {
         await writePoint(false);
@@ -273,6 +272,8 @@ export async function openSession(
           `${unread.join(', ')} could not be read, so nothing is pruned: see the server's log`,
         );
       if (now) return prune(newest);
+      // The work above may have taken days, and the guard would take an old reading for a jump of the clock.
+      const time = source.clock.now();
       if ((await guard.check(time)) !== undefined) return;
       const first = await firstRetained(repository);
       const limit = time - days() * DAY_MS;
