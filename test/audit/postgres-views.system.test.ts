@@ -113,8 +113,11 @@ it('a removed batch is a gap for the custody report, and a forged row is rebuilt
   );
   a.lead();
   await stored();
+  // A leader could repair the page before the other node meets it.
+  await a.leader.end();
   await database.query("UPDATE lockholm.stored_row SET content = '[]' WHERE id LIKE 'views/page/%'");
   await assert.rejects(b.audit.lastUsage(keyArn()), { name: 'RowError' });
+  a.lead();
   await until(async () => (await b.audit.lastUsage(keyArn()).catch(() => undefined))?.last?.eventId === id);
 });
 

@@ -3,17 +3,25 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { readJournal } from '../../src/cli/audit/journal.ts';
+import { ignoreMissing } from '../../src/platform/files/missing-files.ts';
+
+/** Yields the path and content of each file. A running server's temporary files may be gone before they are read. */
+export function* readFiles(folder: string): Generator<readonly [string, Buffer]> {
+  for (const entry of readdirSync(folder, { recursive: true, withFileTypes: true }))
+    try {
+      const path = join(entry.parentPath, entry.name);
+      if (entry.isFile()) yield [path, readFileSync(path)];
+    } catch (error) {
+      ignoreMissing(error);
+    }
+}
 
 /** Files that hold one of these byte strings, as it is, in hexadecimal or in base64. */
 export function filesThatHold(folder: string, secrets: readonly Uint8Array[]): readonly string[] {
   const forms = secrets.flatMap((secret) => formsOf(Buffer.from(secret)));
-  return readdirSync(folder, { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile())
-    .map(({ parentPath, name }) => join(parentPath, name))
-    .filter((path) => {
-      const bytes = readFileSync(path);
-      return forms.some((form) => bytes.includes(form));
-    });
+  return [...readFiles(folder)].flatMap(([path, bytes]) =>
+    forms.some((form) => bytes.includes(form)) ? path : [],
+  );
 }
 
 /** Returns the bytes of all events. The journal's files are compressed, so a search of them would find nothing. */

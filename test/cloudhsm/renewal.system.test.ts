@@ -167,7 +167,8 @@ test('while the certificate is expired, every state says so', async () => {
   await waitFor('the problem', async () => /or of its CA, has expired/.test(await status()));
   assert.doesNotMatch(await status(), /within 90 days/);
   assert.match((await hsm(['user', 'list'])).stderr, /no key is lost.*certificate renew/);
-  const backups = await user.readyBackups(cluster, 3);
+  // The activation, the second HSM and both renewals have each made one.
+  const backups = await user.readyBackups(cluster, 4);
   expiredBackup = backups.toSorted((a, b) => Number(b.CreateTimestamp) - Number(a.CreateTimestamp))[0]
     ?.BackupId;
 });

@@ -1,11 +1,10 @@
 /** What the console's listener serves and refuses, and its sign-in links, without a browser. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { globSync, readFileSync, statSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { AwsClient } from 'aws4fetch';
+import { eventBytes, readFiles } from '../chaos/files.ts';
 import { lockholm } from '../support/command-line.ts';
 import {
   apiOf,
@@ -218,8 +217,8 @@ test('a Deny by address applies to each call of a session, but cannot prevent it
 
 test('no link or session is in the log or the data folder, or survives a restart', async () => {
   const link = await createLink(root);
-  const stored = globSync(join(server.data, '**')).filter((path) => statSync(path).isFile());
-  const written = [server.logged(), ...stored.map((path) => readFileSync(path, 'latin1'))].join();
+  const stored = [...new Map(readFiles(server.data)).values(), await eventBytes(server.data)];
+  const written = [server.logged(), ...stored.map((bytes) => bytes.toString('latin1'))].join();
   assert.match(written, /RedeemSignInLink/);
   assert.deepEqual(
     secrets.filter((secret) => written.includes(secret)),

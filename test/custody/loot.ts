@@ -1,5 +1,5 @@
 /** Tries to decrypt a ciphertext with nothing but the files, the socket and the bucket that a party has. */
-import { cp, lstat, mkdtemp, readdir, readFile } from 'node:fs/promises';
+import { cp, mkdtemp, readdir, readFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { bucketRepository } from '../../src/backup/repository/bucket.ts';
 import { restoreBackup } from '../../src/backup/restore/restore.ts';
@@ -7,6 +7,7 @@ import { callUnchecked } from '../../src/cli/operator-client.ts';
 import { allTables } from '../../src/operator/subsystems.ts';
 import { BucketClient } from '../../src/platform/bucket/client.ts';
 import type { BucketSettings } from '../../src/platform/bucket/settings.ts';
+import { copyFolder } from '../../tools/tour/order/copy-folder.ts';
 import { cipherOf } from '../backup/site.ts';
 import { readCredentials } from '../clients/environment.ts';
 import { anyCaller } from '../support/any-service.ts';
@@ -52,8 +53,7 @@ export class Attacker {
     const [seal] = seals;
     if (seal === undefined) return ways;
     for (const from of dataFolders)
-      if (await this.#serves(from, seal, (data) => cp(from, data, { recursive: true, filter: isCopyable })))
-        ways.push('the data folder');
+      if (await this.#serves(from, seal, (data) => copyFolder(from, data))) ways.push('the data folder');
     for (const backup of repositories)
       if (await this.#serves(backup, seal, (data) => restoreBackup({ backup, data, tables: allTables })))
         ways.push('a backup');
@@ -120,11 +120,6 @@ export class Attacker {
     return (await kms('Decrypt', { CiphertextBlob })).status === 200;
   }
 }
-
-const isCopyable = async (path: string): Promise<boolean> => {
-  const found = await lstat(path).catch(() => undefined);
-  return found !== undefined && !found.isSocket() && !basename(path).includes('lock.');
-};
 
 /** Recognises the files by their content or by the names that Lockholm gives them, and knows nothing of the set-up. */
 async function search(folders: readonly string[]) {

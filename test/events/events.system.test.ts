@@ -35,10 +35,11 @@ const table: Readonly<Record<string, Row>> = {
   'The data folder is moved': { server: server.moveFolder },
   'The backup repository is away': { server: server.unmountRepository },
   'The server is off for a weekend': { server: server.stayOffForWeekend },
-  'The clock jumps by days, and is corrected': { server: server.moveClock, nodes: nodes.moveClock },
   'The leader freezes and thaws': { nodes: nodes.freezeLeader },
   'The leader is cut off from PostgreSQL': { nodes: nodes.cutOffNode },
   'The answers to commits are lost': { nodes: nodes.loseAnswers },
+  // A client's SDK adopts the wrong clock until a call fails, so this follows the events in which none may.
+  'The clock jumps by days, and is corrected': { server: server.moveClock, nodes: nodes.moveClock },
   'PostgreSQL crashes and restarts': { nodes: nodes.restartDatabase },
   'PostgreSQL fails over to a synchronous standby': { nodes: nodes.failOver },
   '`pg_dump` runs': { nodes: nodes.dumpDatabase },

@@ -1,10 +1,9 @@
 import assert from 'node:assert/strict';
-import { readdir, readFile } from 'node:fs/promises';
-import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
 import { lineageTable } from '../../src/services/kms/lineage.ts';
 import { materialTable } from '../../src/services/kms/materials.ts';
+import { readFiles } from '../chaos/files.ts';
 import { ACCOUNT, type CallOptions, OTHER_ACCOUNT, startKms, type TestKms } from '../support/kms.ts';
 
 let kms: TestKms;
@@ -177,11 +176,8 @@ test('after its deletion date, a key is not found and its token is erased, but i
   assert.equal(await code('DescribeKey', { KeyId: 'alias/doomed' }), 'NotFoundException');
   assert.equal(await code('Decrypt', { CiphertextBlob }), 'AccessDeniedException');
   assert.equal(await kms.rows.get(materialTable, row), undefined);
-  for (const name of await readdir(kms.folder, { recursive: true, withFileTypes: true }))
-    if (name.isFile()) {
-      const bytes = await readFile(join(name.parentPath, name.name));
-      assert.ok(!bytes.includes(token), `the token is still in ${name.name}`);
-    }
+  for (const [path, bytes] of readFiles(kms.folder))
+    assert.ok(!bytes.includes(token), `the token is still in ${path}`);
   const lineage = await kms.rows.scan(lineageTable, row, { limit: 10 });
   assert.deepEqual(
     lineage.map(({ value }) => value.event),

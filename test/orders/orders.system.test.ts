@@ -10,7 +10,7 @@ import { FIRST_ACCOUNT } from '../../src/core/ids.ts';
 import { MIB } from '../../src/core/lru-cache.ts';
 import { orderArchivePath, storePath } from '../../src/platform/files/data-files.ts';
 import { wrapForImport } from '../../tools/tour/tenant/importing.ts';
-import { eventBytes } from '../chaos/files.ts';
+import { eventBytes, readFiles } from '../chaos/files.ts';
 import { eventsOf } from '../custodians/tenant.ts';
 import { pathTo } from '../s3/s3-raw.ts';
 import { policyOf } from '../support/any-service.ts';
@@ -255,7 +255,7 @@ test('a kill during production leaves no plaintext, and the order completes with
     [`${path}.partial`, path].some((each) => Number(statSync(each, { throwIfNoEntry: false })?.size) > MIB),
   );
   await stage.kill();
-  for (const file of files()) assert.ok(!readFileSync(file).includes(marker), file);
+  for (const [file, bytes] of readFiles(data)) assert.ok(!bytes.includes(marker), file);
   assert.ok(!(await eventBytes(data)).includes(marker));
   await stage.restart();
   await assert.rejects(runFile(data, request), /run already/);

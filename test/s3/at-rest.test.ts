@@ -5,7 +5,7 @@ import { createHash, hash } from 'node:crypto';
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { eventBytes } from '../chaos/files.ts';
+import { eventBytes, readFiles } from '../chaos/files.ts';
 import { lockholm } from '../support/command-line.ts';
 import { needsOneServer } from '../support/one-server.ts';
 import { folderOnly, startServer, type TestServer } from '../support/server.ts';
@@ -95,11 +95,8 @@ describe('a stored object', () => {
       });
       assert.equal(failed.code, 'BadDigest');
       const forms = [marker, createHash('md5').update(text).digest('hex')];
-      for (const name of readdirSync(server.data, { recursive: true, withFileTypes: true })) {
-        if (!name.isFile()) continue;
-        const content = readFileSync(join(name.parentPath, name.name));
-        for (const form of forms) assert.ok(!content.includes(form), `${name.name} holds ${form}`);
-      }
+      for (const [path, content] of readFiles(server.data))
+        for (const form of forms) assert.ok(!content.includes(form), `${path} holds ${form}`);
       for (const form of forms) assert.ok(!(await eventBytes(server.data)).includes(form), form);
       assert.equal((await s3('GET', '/bucket/marked')).headers['x-amz-meta-note'], marker);
     },
