@@ -49,7 +49,8 @@ const front: FrontCalls = {
       const { blockingPort, signal } = options;
       Atomics.store(signal, 0, 0);
       send({ is: 'blocking call', id: 0, party: currentParty(), name, args });
-      Atomics.wait(signal, 0, 0);
+      // The notification of the previous call can arrive late, and must not end this wait.
+      while (Atomics.load(signal, 0) === 0) Atomics.wait(signal, 0, 0);
       return valueIn(assertDefined(receiveMessageOnPort(blockingPort), 'reply').message);
     },
 };
