@@ -143,11 +143,11 @@ export const dataFolderFiles: Files = [
     /^tls\//,
     { harmless: 'It opens nothing stored. To impersonate the server, a client must call the thief.' },
   ],
-  [/^(?:journal|volume-captures|hsm-marks)\//, noSecret],
-  [/^(?:history|recover)\.json(?:\.\d+\.new)?$/, noSecret],
+  [/^(?:journal|tiles|volume-captures|hsm-marks)\//, noSecret],
+  [/^(?:history|recover|unsaved-keys)\.json(?:\.\d+\.new)?$/, noSecret],
   [/^(?:replaced|recovering)\//, 'rows'],
   [/^(?:front-)?lock\.(?:db|db-journal|pid)$/, noSecret],
-  [/^(?:VERSION|node|config|erasure-failed|restore\.json|unsaved-keys\.json|later-calls\.jsonl)$/, noSecret],
+  [/^(?:VERSION|node|config|erasure-failed|restore\.json|later-calls\.jsonl)$/, noSecret],
 ];
 
 export const backupFiles: Files = [

@@ -17,6 +17,8 @@ function vacuum(path: string): ErasureOutcome {
   const needed = 2 * (pragma('page_count') - pragma('freelist_count')) * pragma('page_size') + SPARE_BYTES;
   if (freeSpace(path).bytes < needed)
     return { message: `an erasure needs ${needed} free bytes`, errcode: SQLITE_FULL };
+  // A vacuum passes each page once, so a large cache, which its copy gets too, would only take memory.
+  db.exec('PRAGMA cache_size = -2048');
   // SQLite copies the live rows to a temporary database, which gets a nameless file once it outgrows the cache.
   // That file must be on the disk of the store, which is the only one that is meant to have its rows.
   const folder = dirname(resolve(path)).replaceAll("'", "''");
