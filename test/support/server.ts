@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { REFUSAL_MESSAGE } from '../../src/platform/audit/fresh-rows/fresh-rows.ts';
 import { usersNotePath } from '../../src/seal/supervisor/owner.ts';
+import { partsOf, survivors } from '../chaos/processes.ts';
 import { lockholmMain, programEnvironment } from './environment.ts';
 import { NODES_DATABASE } from './one-server.ts';
 
@@ -25,8 +26,8 @@ export interface TestServer {
   logged(): string;
   /** SIGTERM; resolves with the exit code. Removes the data folder unless it was given. */
   stop(): Promise<number | null>;
-  /** SIGKILL to the supervisor; resolves when it is gone. The data folder stays until `stop`. */
-  kill(): Promise<void>;
+  /** SIGKILL to the supervisor; resolves when it and its front are gone. The data folder stays until `stop`. */
+  kill(options?: { readonly waitsForFront: false }): Promise<void>;
 }
 
 export interface ServerOptions {
@@ -124,9 +125,12 @@ export async function startProcess(
         requireNoAlarm();
         return child.exitCode;
       },
-      async kill() {
+      async kill(how) {
+        const front = how?.waitsForFront === false ? undefined : partsOf(child.pid ?? 0).get('front');
         child.kill('SIGKILL');
         await exited;
+        // The front writes to the data folder until it notices. A frozen one never does.
+        if (front !== undefined) await survivors([front], 5000);
         requireNoAlarm();
       },
     };

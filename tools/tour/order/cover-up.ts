@@ -1,6 +1,7 @@
 /** The operator removes a warrant's entries by putting back the data folder from before it. */
 import assert from 'node:assert/strict';
 import { ApiClient } from '../../../src/cli/api-client.ts';
+import { allPages } from '../../../src/cli/task.ts';
 import * as model from '../../../src/core/shapes/lockholm.ts';
 import { step } from '../screen.ts';
 import { freePort, lockholm, type Server, serve } from '../server.ts';
@@ -26,8 +27,12 @@ export async function coverUp(server: Server, earlier: string, state: string): P
   const forged = await serve({ data: earlier, env: { LOCKHOLM_HSM_PORT: String(await freePort()) } });
   const { endpoint, credentials } = forged;
   const api = new ApiClient({ endpoint: new URL(endpoint), region: 'us-east-1', credentials, ca: undefined });
-  const { Events } = await api.call(model, 'ListEvents', { Filter: { Name: 'OrderItemDisclosed' } });
-  assert.deepEqual(Events, []);
+  const Filter = { Name: 'OrderItemDisclosed' };
+  const events = await allPages(async (NextToken) => {
+    const page = await api.call(model, 'ListEvents', { Filter, ...(NextToken && { NextToken }) });
+    return [page.Events, page.NextToken];
+  });
+  assert.deepEqual(events, []);
   // Harmless calls make the log as long as it was, so that its size does not give the removal away.
   while ((await api.call(model, 'GetCheckpoint', { Fresh: true })).Size < size)
     for (let i = 0; i < 100; i++) await api.call(model, 'ListOrders', {});

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { Decrypter, generateIdentity, identityToRecipient } from 'age-encryption';
 import { unpackTar } from 'modern-tar';
 import { ApiClient } from '../../../src/cli/api-client.ts';
+import { allPages } from '../../../src/cli/task.ts';
 import { FIRST_ACCOUNT } from '../../../src/core/ids.ts';
 import * as cloudTrail from '../../../src/core/shapes/cloudtrail.ts';
 import { orderArchivePath } from '../../../src/platform/files/data-files.ts';
@@ -87,9 +88,13 @@ async function showArchive({ tenant, file }: Parts, tar: Uint8Array): Promise<vo
 async function showLog({ server, tenant }: Parts): Promise<void> {
   const { endpoint, credentials } = server;
   const api = new ApiClient({ endpoint: new URL(endpoint), region: 'us-east-1', credentials, ca: undefined });
-  const { Events = [] } = await api.call(cloudTrail, 'LookupEvents', {
-    LookupAttributes: [{ AttributeKey: 'EventName', AttributeValue: 'OrderItemDisclosed' }],
+  const events = await allPages(async (NextToken) => {
+    const page = await api.call(cloudTrail, 'LookupEvents', {
+      LookupAttributes: [{ AttributeKey: 'EventName', AttributeValue: 'OrderItemDisclosed' }],
+      ...(NextToken && { NextToken }),
+    });
+    return [page.Events, page.NextToken];
   });
-  assert.equal(Events.length, tenant.arrangements.length - 1);
-  step(`you find these ${Events.length} reads in CloudTrail`);
+  assert.equal(events.length, tenant.arrangements.length - 1);
+  step(`you find these ${events.length} reads in CloudTrail`);
 }
