@@ -99,6 +99,7 @@ export function watchRows({ log, closing, freshRows, leader }: CheckedFront): vo
         { tickMs: SAVE_TICK_MS, report: notSaved(log) },
         term.signal,
         async () => {
+          if (freshRows.log.isFarBehind) await freshRows.log.catchUp();
           if (freshRows.log.isSaveDue) await freshRows.log.save();
         },
       );

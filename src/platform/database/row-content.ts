@@ -9,12 +9,14 @@ export const encodeContent = (value: object): Uint8Array => Buffer.from(canonica
 /** Returns the MAC in the form of `Stored.mac`. */
 export const macText = ({ mac }: Row): string => Buffer.from(mac).toString('base64');
 
+const utf8 = new TextDecoder('utf-8', { fatal: true });
+
 /** Parses and freezes a row without checking its MAC. Throws RowError, which never quotes the content. */
 export function decodeRow<T>(row: Row): Stored<T> {
   const { table, id, version, content } = row;
   let value: unknown;
   try {
-    value = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(content));
+    value = JSON.parse(utf8.decode(content));
   } catch {
     throw new RowError(`row ${table} ${id} does not hold JSON`);
   }

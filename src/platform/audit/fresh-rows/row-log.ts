@@ -43,6 +43,7 @@ export type EarlierStates = Map<string, string[]>;
 const SAVE_AFTER = { entries: 50_000, changes: 10_000 };
 
 const VERIFIED_AT_ONCE = 200;
+const FAR_BEHIND = 500;
 
 /** An entry that changes a key or a right. Its index is `from` or later. */
 export interface Decision {
@@ -115,6 +116,11 @@ export class RowLog {
   /** Whether the change feed or a commit has named a row since the journal was read. */
   get hasUnread(): boolean {
     return this.#behind.size > 0;
+  }
+
+  /** Whether so many rows have changed that applying many more at once would hold up calls. */
+  get isFarBehind(): boolean {
+    return this.#behind.size >= FAR_BEHIND;
   }
 
   /** Notes that a row may have changed, or without an id, any row of the table. */

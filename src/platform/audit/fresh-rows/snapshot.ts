@@ -1,4 +1,5 @@
 /** Stores the states of rows, so that a start reads only the journal's end: docs/formats/fresh-rows.md. */
+import { yieldIfDue } from '../../../core/time-slice.ts';
 import type { Store } from '../../database/contract.ts';
 import type { RowAuthenticator } from '../../database/rows-contract.ts';
 import { DamagedPageError } from '../follower/pages.ts';
@@ -8,6 +9,8 @@ import { ABSENT, type KeyAndState, StateMap } from './state-map.ts';
 /** A start reads all pages, so they are large. */
 export const rowSnapshots = (store: Store, authenticator: RowAuthenticator): Snapshots =>
   new Snapshots({ store, authenticator, name: 'states', pageBytes: 64 * 1024 });
+
+const KEYS_PER_STEP = 500;
 
 type StatesAt = Position & { readonly states: StateMap };
 
@@ -50,8 +53,10 @@ export class SavedStates {
     const { states, ...position } = found;
     const changed = states.takeChanged();
     const isPartial = isIntact && base.top !== '' && changed !== undefined;
-    const keys = isPartial ? [...changed].sort() : [...states.keysFrom('')];
-    const changes = keys.map((key) => [key, states.get(key)] as const);
+    const copy = states.copy();
+    const changes: KeyAndState[] = [];
+    for (const key of isPartial ? [...changed].sort() : copy.keysFrom(''))
+      if (changes.push([key, copy.get(key)]) % KEYS_PER_STEP === 0) await yieldIfDue();
     const apply = (_: unknown, state: string) => (state === ABSENT ? undefined : state);
     this.#base = undefined;
     this.#base = await this.#snapshots.save(isPartial ? base : emptied(base), position, { changes, apply });

@@ -65,8 +65,8 @@ function paginate(rows: readonly KeyAndState[]): Page[] {
 /** A sorted map. It has pages, so that an insert is cheap. */
 export class StateMap {
   /** None is empty. */
-  readonly #pages: Page[] = [];
-  /** The page that was unpacked last, because a scan asks for neighbours. */
+  #pages: Page[] = [];
+  /** The page that was used last, because scans and rotations go through neighbours. */
   #open: { readonly page: Page; readonly rows: readonly KeyAndState[] } | undefined;
   #changed: Set<string> | undefined = new Set();
 
@@ -82,6 +82,13 @@ export class StateMap {
     return changed;
   }
 
+  /** Returns the present states, which later changes do not affect. That is cheap, because pages never change. */
+  copy(): Pick<StateMap, 'get' | 'keysFrom'> {
+    const copy = new StateMap();
+    copy.#pages = [...this.#pages];
+    return copy;
+  }
+
   get(key: string): string {
     const { rows, at } = this.#find(key);
     return rows[at]?.[0] === key ? rows[at][1] : ABSENT;
@@ -90,7 +97,10 @@ export class StateMap {
   set(key: string, state: string): void {
     const { number, rows, at } = this.#find(key);
     const added: KeyAndState[] = state === ABSENT ? [] : [[key, state]];
-    this.#pages.splice(number, 1, ...paginate(rows.toSpliced(at, rows[at]?.[0] === key ? 1 : 0, ...added)));
+    const changed = rows.toSpliced(at, rows[at]?.[0] === key ? 1 : 0, ...added);
+    const pages = paginate(changed);
+    this.#pages.splice(number, 1, ...pages);
+    if (pages[0] !== undefined && pages.length === 1) this.#open = { page: pages[0], rows: changed };
     if ((this.#changed?.add(key).size ?? 0) > MAX_CHANGED) this.#changed = undefined;
   }
 
