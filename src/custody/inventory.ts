@@ -137,7 +137,7 @@ export const dataFolderFiles: Files = [
     { harmless: 'Only the authority opens it, and collect/disclosures.ts counts that it has the content.' },
   ],
   [/^volumes\/[^/]+\/slots-/, 'key-material'],
-  [/^volumes\/(?:lock\.|[^/.]+\/[^/.]+\.map)/, noSecret],
+  [/^volumes\/(?:lock\.|[^/.]+\/(?:[^/.]+\.map|writers$))/, noSecret],
   [/^hsm(?:-backups)?\//, 'hsm-storage-key'],
   [
     /^tls\//,

@@ -5,6 +5,7 @@ import type { Clock } from '../core/clock.ts';
 import type { Declared } from '../custody/declarations.ts';
 import type { Engine } from '../engine/protocol/messages.ts';
 import type { ServerTree } from '../log/tree/tree.ts';
+import type { Ledger } from '../platform/api/ledger.ts';
 import type { Journal } from '../platform/audit/contract.ts';
 import type { Store } from '../platform/database/contract.ts';
 import type { Tables } from '../platform/database/table.ts';
@@ -21,6 +22,7 @@ import type { TrustEntry } from './tls/trust-list.ts';
 
 export interface OperatorParts extends GateParts {
   readonly store: Pick<Store, 'usage' | 'cut' | 'count'>;
+  readonly ledger: Pick<Ledger, 'blocks'>;
   readonly tables: Tables;
   readonly engine: Engine;
   readonly clock: Clock;

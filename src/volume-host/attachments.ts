@@ -41,7 +41,7 @@ export class Attachments {
     return this.#holders.get(identity);
   }
 
-  async attach({ id, attachment, key, holders }: VolumeRequest<'attach'>): Promise<void> {
+  async attach({ id, attachment, key, holders, writer }: VolumeRequest<'attach'>): Promise<void> {
     using unlessKept = new DisposableStack();
     const lease = unlessKept.use(await this.#store.lease(id));
     const cipher = cipherOf(lease.image.header, key);
@@ -55,6 +55,7 @@ export class Attachments {
       this.#current.set(attachment, found);
       unlessKept.move();
     } else if (found.id !== id) throw new VolumeError('exists', 'the attachment exists with another image');
+    found.image.writer = this.#store.writers.update(writer);
     for (const { identity, psk } of holders)
       if (!this.#ended.has(identity)) this.#admit(found, identity, psk);
   }

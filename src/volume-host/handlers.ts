@@ -22,6 +22,8 @@ type ImageHandlers = Omit<
   | 'revoke'
   | 'status'
   | 'identify'
+  | 'listWriters'
+  | 'updateWriter'
   | `${string}Manifest${string}`
 >;
 
@@ -66,9 +68,10 @@ export function imageHandlers(store: VolumeStore, order: WriteOrder): ImageHandl
       use(id, async (image) => ({
         sha256: hash('sha256', (await readBlock(image, index, asStored)).data, 'buffer'),
       })),
-    writeBlock: ({ id, index, key, data, sequence }) =>
+    writeBlock: ({ id, index, key, data, sequence, writer }) =>
       change(id, (image) => {
         image.requireWritable();
+        image.writer = store.writers.update(writer);
         if (order.admit(id, index, sequence ?? 1))
           writeBlock(image, index, data, cipherOf(image.header, key));
       }),
@@ -78,7 +81,12 @@ export function imageHandlers(store: VolumeStore, order: WriteOrder): ImageHandl
         else writeBlock(image, index, data, asStored);
       }),
     copyBlocks: (request) =>
-      use(request.source, (source) => use(request.target, (target) => copyBlocks(source, target, request))),
+      use(request.source, (source) =>
+        use(request.target, (target) => {
+          target.writer = store.writers.update(request.writer);
+          return copyBlocks(source, target, request);
+        }),
+      ),
   };
 }
 

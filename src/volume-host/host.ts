@@ -106,6 +106,14 @@ function hostRoutes(
       collectKeysSoon();
       return {};
     },
+    listWriters: () => ({
+      written: store.writers.accounts.map((account) => ({ account, bytes: store.writers.bytesOf(account) })),
+      attached: [...new Set(attachments.all.flatMap(({ image }) => image.writer ?? []))],
+    }),
+    updateWriter(writer) {
+      store.writers.update(writer);
+      return {};
+    },
     status: () => ({
       ...server.address,
       ...server.counters,
@@ -153,9 +161,9 @@ const withVolumeErrors = (route: Route, log: Log): Route => ({
   async handle(request) {
     try {
       return await route.handle(request);
-    } catch (thrown) {
-      const error = isDiskFull(thrown) ? diskIsFull() : thrown;
-      if (error instanceof VolumeError) throw error;
+    } catch (error) {
+      if (error instanceof VolumeError && (error.code === 'full' || !isDiskFull(error))) throw error;
+      if (isDiskFull(error)) throw diskIsFull();
       log('request-failed', errorOrigin(error));
       throw new VolumeError('internal', `the volume host failed (${errorOrigin(error).error})`);
     }

@@ -34,6 +34,12 @@ const id: Field<string> = {
 const key = optional(bytes);
 /** The block index at which to continue; absent at the end. */
 const next = optional(u32);
+/**
+ * The account that pays for an image's new blocks. If the default share applies to it, `otherBytes` is what else it
+ * holds on the host's disk. Blocks without a writer, such as a restore's, are neither counted nor limited.
+ */
+const writer = struct({ account: id, otherBytes: optional(u64) });
+export type Writer = FieldType<typeof writer>;
 
 /** The most items in a reply of `listBlocks`, `listChanges` or `listManifests`. */
 export const MAX_PAGE = 10_000;
@@ -80,7 +86,11 @@ export const toVolumeHost = {
    * Replaces a whole block. It is mapped afterwards, even if it has only zeros. Nothing is written if the block
    * got a write with a higher `sequence` since the host started.
    */
-  writeBlock: define(11, struct({ id, index: u32, key, data: bytes, sequence: optional(u32) }), empty),
+  writeBlock: define(
+    11,
+    struct({ id, index: u32, key, data: bytes, sequence: optional(u32), writer: optional(writer) }),
+    empty,
+  ),
   /** Returns a block as it is stored, for backups. */
   readStored: define(12, struct({ id, index: u32 }), struct({ data: bytes })),
   /** Writes a result of `readStored` to the same index of an image with the same key. Empty `data` unmaps the block. */
@@ -88,7 +98,7 @@ export const toVolumeHost = {
   /** Copies the next few blocks of a frozen image that the target does not have yet. Their keys may differ. */
   copyBlocks: define(
     14,
-    struct({ source: id, sourceKey: key, target: id, targetKey: key, from: u32 }),
+    struct({ source: id, sourceKey: key, target: id, targetKey: key, from: u32, writer: optional(writer) }),
     struct({ next }),
   ),
 
@@ -99,7 +109,13 @@ export const toVolumeHost = {
    */
   attach: define(
     15,
-    struct({ id, attachment: id, key, holders: list(struct({ identity: id, psk: bytes })) }),
+    struct({
+      id,
+      attachment: id,
+      key,
+      holders: list(struct({ identity: id, psk: bytes })),
+      writer: optional(writer),
+    }),
     struct({ host: text, port: u32 }),
   ),
   /** Closes the connections of one holder, and drops its key. A delayed `attach` does not admit this identity again. */
@@ -135,6 +151,15 @@ export const toVolumeHost = {
 
   /** Closes all connections and drops all keys, as a restart of the host would. The attachments can be exported again. */
   disconnect: define(23, empty, empty),
+
+  /** Returns the bytes of the blocks that each account has written, and the accounts that have attachments. */
+  listWriters: define(
+    25,
+    empty,
+    struct({ written: list(struct({ account: id, bytes: u64 })), attached: list(id) }),
+  ),
+  /** Replaces what earlier requests have reported about an account. */
+  updateWriter: define(26, writer, empty),
 } as const;
 
 export type VolumeMessageName = keyof typeof toVolumeHost;

@@ -28,6 +28,7 @@ import { setUp } from '../backup/fixture.ts';
 import { blockOf, putInput } from '../support/ebs.ts';
 
 const clock = { now: () => 1 };
+const ledger = { heldOfShare: async () => undefined };
 
 async function withVolumes(t: TestContext, count: number, members: Partial<VolumeRecord> = {}) {
   const rows = await openRows((await setUp(t)).store, {
@@ -49,7 +50,7 @@ test('a late export of a detached volume is ended, even on a host that has forgo
   // The check before the export passed when the volume was still attached.
   const call = async (name: string) => sent.push(name);
   const volumeHost = { call, callIf: (_: unknown, name: string) => call(name) };
-  const attachments = new Attachments({ rows, volumeHost } as unknown as Ec2);
+  const attachments = new Attachments({ rows, ledger, volumeHost } as unknown as Ec2);
   const ended = { id: 'attach-1', salt: '', keyHolders: ['ana'] } as unknown as Attachment;
   await assert.rejects(attachments.serve(volumes[0] ?? assert.fail(), ended, Buffer.alloc(64)), {
     code: 'state',
@@ -76,7 +77,7 @@ test('a former leader exports nothing, and no node exports what was detached', a
   const { rows, volumes } = await withVolumes(t, 1, { attachment });
   const [volume = assert.fail()] = volumes;
   const volumeHost = recordingHost();
-  const attachments = new Attachments({ rows, volumeHost } as unknown as Ec2);
+  const attachments = new Attachments({ rows, ledger, volumeHost } as unknown as Ec2);
   const ended = { confirm: () => Promise.reject(new Error('deposed')) } as unknown as Term;
   await assert.rejects(attachments.serve(volume, attachment, Buffer.alloc(64), ended), /deposed/);
   await assert.rejects(attachments.serve(volume, { ...attachment, id: 'attach-0' }, Buffer.alloc(64)));
@@ -86,7 +87,7 @@ test('a former leader exports nothing, and no node exports what was detached', a
 test('a late export does not give a restarted host a key that was revoked meanwhile', async (t) => {
   const { rows, volumes } = await withVolumes(t, 1, { attachment: { ...attachment, revoked: [0] } });
   const volumeHost = recordingHost();
-  const attachments = new Attachments({ rows, volumeHost } as unknown as Ec2);
+  const attachments = new Attachments({ rows, ledger, volumeHost } as unknown as Ec2);
   await assert.rejects(
     attachments.serve(volumes[0] ?? assert.fail(), attachment, Buffer.alloc(64)),
     /revoked/,
@@ -101,7 +102,7 @@ test('the leader does not end an attachment that another node has just made', as
   const peers = {
     catchUp: () => rows.commit(volumeTable.upsert('new', undefined, volume)).catch(() => undefined),
   };
-  const attachments = new Attachments({ rows, volumeHost, peers } as unknown as Ec2);
+  const attachments = new Attachments({ rows, ledger, volumeHost, peers } as unknown as Ec2);
   t.after(attachments.lead({ run: (work) => work() } as Term));
   await attachments.reconcile();
   assert.deepEqual(new Set(volumeHost.sent), new Set(['status']));
@@ -159,7 +160,7 @@ async function withSnapshot(t: TestContext, state: SnapshotRecord['state']) {
   const commit: ServiceCall['commit'] = async (change) => void (await rows.commit(change));
   const call = { ...scope, time: 1, record: {}, commit } as unknown as ServiceCall;
   const depsOf = (onMessage: () => Promise<unknown> = async () => undefined) =>
-    ({ rows, clock, volumeHost: { call: onMessage, callIf: onMessage } }) as unknown as Ec2;
+    ({ rows, clock, ledger, volumeHost: { call: onMessage, callIf: onMessage } }) as unknown as Ec2;
   const run = async (row: OperationRow<Ec2>, input: object, onMessage?: () => Promise<unknown>) =>
     row.bind(depsOf(onMessage), '').run(input, call, () => found);
   return { rows, found, call, depsOf, run, block: putInput(value.id, 0, blockOf('late')) };

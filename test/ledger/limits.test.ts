@@ -1,14 +1,24 @@
 /** The decisions of the ledger, on a store of its own and a disk that the tests describe. */
 import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import type { AtLimit } from '../../src/core/call.ts';
+import { currentParty } from '../../src/core/party.ts';
 import { Ledger } from '../../src/platform/api/ledger.ts';
 import { RowSpace } from '../../src/platform/database/row-space.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import { defineTable, untypedTable } from '../../src/platform/database/table.ts';
+import { exchangeUsage, writerOf } from '../../src/services/ec2/writers.ts';
+import { BLOCK_SIZE } from '../../src/volume-host/layout.ts';
+import { openLocalVolumes } from '../../src/volume-host/local.ts';
+import { realDisk } from '../../src/volume-host/store/disk.ts';
 import { HmacAuthenticator } from '../database/hmac-authenticator.ts';
 import { temporaryStore } from '../database/temporary.ts';
+import { NbdClient, TRIM, WRITE_ZEROES } from '../support/nbd-client.ts';
 import { overwriteRow } from '../support/rows.ts';
+import { attachImage } from '../support/volume-host.ts';
 
 const MIB = 1024 * 1024;
 const [A, B] = ['111122223333', '444455556666'];
@@ -45,7 +55,8 @@ async function openLedger(t: TestContext, accounts: Readonly<Record<string, obje
 }
 
 test("a server's only account has no limits", async (t) => {
-  const { add } = await openLedger(t, { [A]: {} });
+  const { add, ledger } = await openLedger(t, { [A]: {} });
+  assert.equal(await ledger.heldOfShare(A), undefined);
   assert.equal(await add(A, { processes: 1000, provisionedBytes: 2 ** 50, contentBytes: 89 * MIB }), 'ok');
 });
 
@@ -83,4 +94,91 @@ test('at the reserve, each account has an overdraft of its own, and removals nee
   assert.equal(await add(B, policy, 'overdraft'), 'ok');
   assert.equal(await add(A, {}, 'allowed'), 'ok');
   assert.match(await add(A, { text: 'x'.repeat(MIB) }, 'allowed'), /full/);
+});
+
+/** Opens a volume host whose disk always has 1 MiB free, so that a share has eight blocks. */
+async function openVolumes(t: TestContext, ledger: Ledger) {
+  const data = mkdtempSync(join(tmpdir(), 'lockholm-share-'));
+  /** The parties for which the host has measured the disk. */
+  const parties = new Set<string>();
+  t.mock.method(realDisk, 'hasSpace', (_: string, bytes: number) => {
+    parties.add(currentParty());
+    return bytes <= MIB;
+  });
+  let local = await openLocalVolumes(data);
+  t.after(async () => {
+    await local[Symbol.asyncDispose]();
+    rmSync(data, { recursive: true });
+  });
+  const parts = { ledger, volumeHost: local.client };
+  await local.client.call('create', { id: 'a', pool: 'a', size: 64 * MIB, encrypted: false });
+  return {
+    parts,
+    parties,
+    attach: async (id: string, account: string) =>
+      NbdClient.open(await attachImage(local.client, id, undefined, await writerOf(parts, account))),
+    async countBlocks() {
+      await exchangeUsage(parts);
+      return [A, B].map((account) => (ledger.blocks.bytes.get(account) ?? 0) / BLOCK_SIZE);
+    },
+    async restart() {
+      await local[Symbol.asyncDispose]();
+      local = await openLocalVolumes(data);
+      parts.volumeHost = local.client;
+    },
+  };
+}
+
+const [NO_HOLE, ENOSPC] = [2, 28];
+const fill = async (nbd: NbdClient, blocks: number) =>
+  (await nbd.request(WRITE_ZEROES, 0, blocks * BLOCK_SIZE, NO_HOLE)).error;
+
+test('blocks and content have one default share, and a new limit reaches an attached volume', async (t) => {
+  const { add, ledger, rows, disk, space } = await openLedger(t, { [A]: {}, [B]: {} });
+  const { attach, countBlocks, parties } = await openVolumes(t, ledger);
+  await add(A, { contentBytes: 0.75 * MIB });
+  using nbd = await attach('a', A);
+  parties.clear();
+  assert.equal(await fill(nbd, 10), ENOSPC);
+  assert.deepEqual([...parties], [A], 'NBD requests wait in the line of their account');
+  assert.deepEqual(await countBlocks(), [6, 0]);
+  assert.equal(await fill(nbd, 6), 0, 'written blocks can still be changed');
+
+  disk.bytes = FLOOR + MIB;
+  await space.refresh();
+  assert.match(await add(A, { contentBytes: MIB / 2 }), /default storage limit/);
+  assert.equal(await add(B, { contentBytes: MIB / 2 }), 'ok');
+
+  await overwriteRow(rows, 'account', A, { storageLimit: null });
+  await countBlocks();
+  assert.equal(await fill(nbd, 10), 0);
+});
+
+test('a block is charged to its writer until no image has it, also in a shared pool and after a restart', async (t) => {
+  const { ledger } = await openLedger(t, { [A]: {}, [B]: {} });
+  const { parts, attach, countBlocks, restart } = await openVolumes(t, ledger);
+  using first = await attach('a', A);
+  await fill(first, 3);
+  await parts.volumeHost.call('clone', { id: 'snapshot', source: 'a', frozen: true });
+  await parts.volumeHost.call('clone', { id: 'b', source: 'snapshot', frozen: false });
+  using second = await attach('b', B);
+  assert.equal(await fill(second, 10), ENOSPC);
+  await second.request(TRIM, 0, BLOCK_SIZE);
+  await parts.volumeHost.call('remove', { id: 'a' });
+  await restart();
+  assert.deepEqual(await countBlocks(), [3, 7]);
+
+  const [{ volumeHost }, writer] = [parts, await writerOf(parts, B)];
+  const overShare = { code: 'full', message: /default storage limit/ };
+  await volumeHost.call('create', { id: 'c', pool: 'c', size: 64 * MIB, encrypted: false });
+  await assert.rejects(
+    volumeHost.call('copyBlocks', { source: 'snapshot', target: 'c', from: 0, writer }),
+    overShare,
+  );
+  await assert.rejects(
+    volumeHost.call('writeBlock', { id: 'b', index: 0, data: Buffer.alloc(BLOCK_SIZE), writer }),
+    overShare,
+  );
+  for (const id of ['snapshot', 'c']) await volumeHost.call('remove', { id });
+  assert.deepEqual(await countBlocks(), [0, 7]);
 });

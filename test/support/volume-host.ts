@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { defaultBackoff } from '../../src/platform/processes/backoff.ts';
 import { VolumeClient } from '../../src/volume-host/client.ts';
 import { VolumeProcess } from '../../src/volume-host/host-process.ts';
+import type { Writer } from '../../src/volume-host/messages.ts';
 import { shellBlocks } from './documents.ts';
 import { lockholmMain, programEnvironment } from './environment.ts';
 
@@ -56,13 +57,19 @@ export async function listPoolFiles(volumes: string): Promise<readonly string[]>
 }
 
 /** Returns what an NBD client needs to connect. */
-export async function attachImage(client: VolumeClient, id: string, key: Buffer | undefined) {
+export async function attachImage(
+  client: VolumeClient,
+  id: string,
+  key: Buffer | undefined,
+  writer?: Writer,
+) {
   const [identity, psk] = [randomUUID(), randomBytes(32)];
   const { port } = await client.call('attach', {
     id,
     attachment: identity,
     key,
     holders: [{ identity, psk }],
+    writer,
   });
   return { id, key, port, identity, psk };
 }

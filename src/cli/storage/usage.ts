@@ -39,11 +39,18 @@ function show({ Accounts }: StorageUsage): void {
       HsmLimit === undefined ? String(Hsms) : `${Hsms} of ${HsmLimit}`,
     ]),
   );
+  for (const { AccountId, BlockBytes } of Accounts)
+    if (BlockBytes !== undefined)
+      print(
+        `Account ${AccountId} has written ${readableSize(BlockBytes)} of blocks to volumes and snapshots.`,
+      );
   for (const { AccountId, Bytes, Limit } of Accounts)
     if (Limit !== undefined && Bytes >= Limit)
       print(`Account ${AccountId} is over its limit, and can add nothing.`);
   if (Accounts.some(({ HasDefaultShare }) => HasDefaultShare))
-    print('By default, records and content of an account may take 8/9 of the space that the others leave.');
+    print(
+      "By default, an account's records, content and blocks may take 8/9 of the space that the others leave.",
+    );
   print('');
   const buckets = Accounts.flatMap(({ AccountId, Buckets }) =>
     Buckets.map(({ Name, Current, Older, Parts }) => [

@@ -31,6 +31,8 @@ const output = structure({
         ContentBytes: count,
         /** The provisioned size of its volumes and snapshots. */
         VolumeBytes: count,
+        /** The blocks that it has written to them. Absent if there are none, or the volume host has not reported yet. */
+        BlockBytes: count,
         /** Absent if the account has no limit, or the default that depends on the free space. */
         Limit: count,
         HasDefaultShare: flag,
@@ -47,13 +49,13 @@ const output = structure({
           }),
         ),
       },
-      ['Limit', 'HsmLimit'],
+      ['BlockBytes', 'Limit', 'HsmLimit'],
     ),
   ),
 });
 
 /** Reads the ledger. */
-export const getStorageUsage = ({ rows, store }: OperatorParts) =>
+export const getStorageUsage = ({ rows, store, ledger }: OperatorParts) =>
   operatorOperation({
     name: 'GetStorageUsage',
     /** Default: all accounts. */
@@ -71,12 +73,14 @@ export const getStorageUsage = ({ rows, store }: OperatorParts) =>
       const Accounts = wanted.map((account) => {
         const used = usage.get(account.id) ?? noAmounts();
         const { bytes, processes } = limitsOf({ account, isAlone: all.length === 1 });
+        const BlockBytes = ledger.blocks.bytes.get(account.id);
         return {
           AccountId: account.id,
           Bytes: bytesOf(used),
           RowBytes: used.rowBytes,
           ContentBytes: used.contentBytes,
           VolumeBytes: used.provisionedBytes,
+          ...(BlockBytes !== undefined && { BlockBytes }),
           ...(bytes !== 'share' && Number.isFinite(bytes) && { Limit: bytes }),
           HasDefaultShare: bytes === 'share',
           Hsms: used.processes,

@@ -20,7 +20,7 @@ import { addAmounts, entriesOf, noAmounts } from '../database/charges.ts';
 import type { Amounts, LedgerEntry, Store } from '../database/contract.ts';
 import type { RowSpace } from '../database/row-space.ts';
 import type { Rows, RowsChange } from '../database/rows-contract.ts';
-import { type Limits, limitsOf, QuotaError, refusalOf, type Standing } from './limits.ts';
+import { heldWithoutBlocks, type Limits, limitsOf, QuotaError, refusalOf, type Standing } from './limits.ts';
 
 export interface LedgerParts {
   readonly store: Pick<Store, 'usage'>;
@@ -35,6 +35,13 @@ export interface LedgerParts {
 export interface Reservation extends Disposable {
   /** Adds bytes that have arrived. The caller MUST await a returned promise, which rejects if they do not fit. */
   grow(bytes: number): Promise<void> | undefined;
+}
+
+/** The blocks of volumes and snapshots that accounts have written. */
+interface WrittenBlocks {
+  readonly bytes: ReadonlyMap<string, number>;
+  /** Whether they take space on the same disk as the rows. */
+  readonly isOnDisk: boolean;
 }
 
 /** The sums are read again in the background at this age, and are no longer used at the second. */
@@ -68,6 +75,8 @@ class Tally {
 }
 
 export class Ledger {
+  /** No row records a write to a volume, so this is the volume host's last report. */
+  blocks: WrittenBlocks = { bytes: new Map(), isOnDisk: false };
   readonly #parts: LedgerParts;
   readonly #tallies = new Map<string, Tally>();
   readonly #queue = new TaskQueue();
@@ -137,6 +146,16 @@ export class Ledger {
     await this.#queue.run(() => this.#read(tally), account);
     const standing = this.#standingOf(tally, (await this.#parts.rows.get(accountTable, account))?.value);
     return { used: { ...tally.used }, limits: limitsOf(standing) };
+  }
+
+  /** Returns the bytes that rows and content take of an account's default share, or undefined if that does not apply. */
+  async heldOfShare(account: string): Promise<number | undefined> {
+    const tally = this.#tallyOf(account);
+    const oldest = performance.now() - REFRESH_MS;
+    await this.#queue.run(async () => (tally.readAt < oldest ? this.#read(tally) : undefined), account);
+    const standing = this.#standingOf(tally, (await this.#parts.rows.get(accountTable, account))?.value);
+    // The sums have no MAC, and can be negative after an edit from outside.
+    return limitsOf(standing).bytes === 'share' ? Math.max(0, heldWithoutBlocks(standing)) : undefined;
   }
 
   /** A call changes the resources of one account, so the first entry names the payer. */
@@ -210,12 +229,13 @@ export class Ledger {
     tally.pausedUntil = now + Math.min(PAUSE_FACTOR * (now - asked), MAX_PAUSE_MS);
   }
 
-  #standingOf({ used, reserved }: Tally, account: Account | undefined): Standing {
+  #standingOf({ used, reserved, account: id }: Tally, account: Account | undefined): Standing {
     const { space, hasContentOnDisk } = this.#parts;
     return {
       account,
       used,
       reserved,
+      blockBytes: this.blocks.isOnDisk ? (this.blocks.bytes.get(id) ?? 0) : 0,
       room: space.room(),
       hasContentOnDisk,
       isAlone: !this.#hasSeveralAccounts,

@@ -5,14 +5,13 @@ import { CodedError } from '../../core/errors.ts';
 import type { Account } from '../auth/accounts.ts';
 import { bytesOf } from '../database/charges.ts';
 import type { Amounts } from '../database/contract.ts';
+import { SHARE_RATIO } from '../files/disk-space.ts';
 
 /** `limit`: the account has reached one of its limits. `full`: only the reserve of the disk is left. */
 export class QuotaError extends CodedError<'limit' | 'full'> {
   override readonly name = 'QuotaError';
 }
 
-/** One of several accounts may hold this many times the space that is still free, unless it has a limit of its own. */
-const SHARE_RATIO = 8;
 /** The default limit on the HSMs of one of several accounts: AWS's quota for two Regions. */
 const DEFAULT_PROCESSES = 12;
 
@@ -21,6 +20,8 @@ export interface Standing {
   readonly used: Amounts;
   /** The bytes of uploads in progress. */
   readonly reserved: number;
+  /** The bytes of the blocks that it has written to the same disk. */
+  readonly blockBytes: number;
   /** The bytes that are free for tenants. */
   readonly room: number;
   readonly hasContentOnDisk: boolean;
@@ -40,6 +41,10 @@ export function limitsOf({ account, isAlone }: Pick<Standing, 'account' | 'isAlo
     account ?? {};
   return { bytes: storageLimit ?? Number.POSITIVE_INFINITY, processes: hsmLimit ?? Number.POSITIVE_INFINITY };
 }
+
+/** Returns the bytes of rows and content that count towards the default share. */
+export const heldWithoutBlocks = ({ used, reserved, hasContentOnDisk }: Standing): number =>
+  used.rowBytes + (hasContentOnDisk ? used.contentBytes + reserved : 0);
 
 const ADVICE = 'Delete unused resources, or ask the operator to raise the limit.';
 
@@ -61,7 +66,7 @@ export function refusalOf(
       'The storage of the server is full. Delete unused resources, or ask the operator for space.',
     ];
   if (bytes !== 'share') return undefined;
-  const held = used.rowBytes + (hasContentOnDisk ? used.contentBytes + reserved : 0);
+  const held = heldWithoutBlocks(standing) + standing.blockBytes;
   const more = growth.rowBytes + (hasContentOnDisk ? growth.contentBytes : 0);
   // If the request does not even fit on the disk, that is the better reason, and the upload's own check gives it.
   if (more > 0 && more <= room && held + more > SHARE_RATIO * (room - more))

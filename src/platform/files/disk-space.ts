@@ -55,6 +55,9 @@ export function freeSpace(folder: string): FreeSpace {
   }
 }
 
+/** One of several accounts may hold this many times the space that is still free, unless it has a limit of its own. */
+export const SHARE_RATIO = 8;
+
 const RESERVED_FILES = 256;
 
 /** The reserve is 2% of the disk, from 64 MiB to 1 GiB, but at most a third. */

@@ -23,6 +23,7 @@ export async function startOperator(front: MonitoredFront, endpoints: Endpoints)
   const parts: OperatorParts = {
     ...{ rows, engine, clock, server, jobs, tree },
     store: front.store,
+    ledger: front.ledger,
     tables: front.tables,
     journal: audit.journal,
     missingEntries: audit.missingEntries,

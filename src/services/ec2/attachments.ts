@@ -29,6 +29,7 @@ import {
   type VolumeRecord,
   volumeTable,
 } from './tables.ts';
+import { writerOf } from './writers.ts';
 
 export const SALT_SIZE = 32;
 /** At 16 connections each, one account can take a quarter of those that the volume host accepts. */
@@ -128,6 +129,7 @@ export class Attachments {
   async serve(volume: Named, attachment: Attachment, key: Uint8Array | undefined, term?: Term) {
     const { rows, volumeHost, peers } = this.#platform;
     const { id } = volume;
+    const writer = await writerOf(this.#platform, volume.account);
     const secret = key ?? (await this.#secretOf(attachment));
     const numbers = validKeys(attachment);
     using erasing = new DisposableStack();
@@ -151,7 +153,7 @@ export class Attachments {
     if (peers !== undefined) await volumeHost.call('remove', { id: sourceImageOf(id) });
     // A host that has restarted does not know which attachments have ended, or which keys were revoked.
     const address = await this.#unlessPaused(() =>
-      volumeHost.callIf(isDue, 'attach', { id, attachment: attachment.id, key, holders }),
+      volumeHost.callIf(isDue, 'attach', { id, attachment: attachment.id, key, holders, writer }),
     );
     if (address === undefined || !(await findCurrent())) {
       await volumeHost.call('detach', { attachment: attachment.id });

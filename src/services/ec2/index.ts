@@ -23,11 +23,13 @@ import {
   snapshotTable,
   volumeTable,
 } from './tables.ts';
+import { startExchange } from './writers.ts';
 
 async function start(platform: Platform): Promise<Ec2> {
   const attachments = new Attachments(platform);
   platform.volumeHost.onConnected(() => void attachments.reconcile());
   platform.whileLeading((term) => attachments.lead(term));
+  startExchange(platform);
   return { ...platform, attachments };
 }
 
@@ -89,5 +91,6 @@ export {
   type SnapshotRecord,
   snapshotTable,
 } from './tables.ts';
+export { writerOf } from './writers.ts';
 
 export { ec2Problems };

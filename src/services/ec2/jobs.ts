@@ -10,6 +10,7 @@ import type { Ec2 } from './ec2.ts';
 import { openKey, retireGrants } from './keys.ts';
 import { arnOf, resourceOf, rowId } from './resources.ts';
 import { type ImageRecord, requestTable } from './tables.ts';
+import { writerOf } from './writers.ts';
 
 /** A copy records its progress this often, and lets other jobs run. */
 const SLICE_MS = 10_000;
@@ -102,6 +103,7 @@ async function copySlice(
     sourceKey: sourceKey.bytes,
     target: id,
     targetKey: targetKey.bytes,
+    writer: await writerOf(ec2, image.account),
   };
   const end = performance.now() + SLICE_MS;
   let next: number | undefined = copy.next;

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { createSecureContext, TLSSocket } from 'node:tls';
 import { ConnectionLimit, sourceOf } from '../../core/connection-limit.ts';
+import { asParty, SERVER } from '../../core/party.ts';
 import { errorOrigin, type Log } from '../../wire/process-log.ts';
 import type { Attachment, Attachments, Holder } from '../attachments.ts';
 import { VolumeError } from '../errors.ts';
@@ -110,7 +111,8 @@ export class NbdServer implements Observer, Disposable {
       this.#limit.authenticate(socket);
       const extensions = await negotiate(channel, attachment, flags);
       clearTimeout(deadline);
-      await new Transmission(channel, attachment, extensions, this).run();
+      const transmission = new Transmission(channel, attachment, extensions, this);
+      await asParty(attachment.image.writer ?? SERVER, () => transmission.run());
     } catch (error) {
       if (attachment === undefined) this.counters.refusedConnections += 1;
       if (!(error instanceof Disconnect)) this.reportFailure(error);

@@ -28,6 +28,8 @@ export class Image {
   readonly file: DiskFile;
   /** The slots that the map has lost since the last commit. */
   readonly released: number[] = [];
+  /** The account that pays for new blocks. */
+  writer: string | undefined;
   isClosed = false;
 
   constructor(pool: ImagePool, map: BlockMap, file: DiskFile) {
@@ -117,7 +119,7 @@ export class Image {
       this.read(offset - within, block, asStored);
       block.set(stored, within);
     }
-    this.#remap(indexOf(offset), { slot: slots.fill(block), version });
+    this.#remap(indexOf(offset), { slot: slots.fill(block, this.writer), version });
   }
 
   #remap(index: number, entry: Entry | undefined): void {

@@ -6,9 +6,11 @@ import { BlockMap, DamagedMap, encodeHeader, type Header, newVersion } from './b
 import type { Disk, DiskFile } from './disk.ts';
 import { Image } from './image.ts';
 import { diskIsFull, Slots } from './slots.ts';
+import type { Writers } from './writers.ts';
 
 export interface PoolOptions {
   readonly disk: Disk;
+  readonly writers: Writers;
   /** A sync has failed, so memory and disk may differ. The pool acknowledges nothing more. */
   onFatal(error: unknown): void;
   /** The message for each image whose files are damaged. Pools add to it. */
@@ -30,7 +32,7 @@ export class Pool {
 
   private constructor(folder: string, names: readonly string[], options: PoolOptions) {
     this.id = basename(folder);
-    this.slots = new Slots(options.disk, folder, names);
+    this.slots = new Slots(options.disk, options.writers, folder, names);
     this.#folder = folder;
     this.#options = options;
   }

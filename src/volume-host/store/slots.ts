@@ -4,6 +4,7 @@ import { yieldIfDue } from '../../core/time-slice.ts';
 import { VolumeError } from '../errors.ts';
 import { BLOCK_SIZE } from '../layout.ts';
 import type { Disk, DiskFile } from './disk.ts';
+import type { Writers } from './writers.ts';
 
 /** A file has at most 1 TiB, because ext4 allows only 16. */
 const SLOTS_PER_FILE = 2 ** 21;
@@ -19,6 +20,7 @@ export const diskIsFull = (): VolumeError => new VolumeError('full', 'the disk o
 
 export class Slots {
   readonly #disk: Disk;
+  readonly #writers: Writers;
   readonly #folder: string;
   readonly #files = new Map<number, DiskFile>();
   readonly #unsynced = new Set<DiskFile>();
@@ -35,8 +37,9 @@ export class Slots {
   isCutShort = false;
 
   /** `names` are the entries of the folder. */
-  constructor(disk: Disk, folder: string, names: readonly string[]) {
+  constructor(disk: Disk, writers: Writers, folder: string, names: readonly string[]) {
     this.#disk = disk;
+    this.#writers = writers;
     this.#folder = folder;
     for (let number = 0; names.includes(`slots-${number}`); number++) {
       const file = this.#fileOf(number * SLOTS_PER_FILE);
@@ -45,6 +48,8 @@ export class Slots {
       this.#unsynced.add(file);
     }
     this.#references = new Uint32Array(this.found + 1);
+    // After a power cut, slots may be charged that the files have lost.
+    writers.refund(folder, this.found, Number.POSITIVE_INFINITY);
   }
 
   get used(): number {
@@ -78,8 +83,9 @@ export class Slots {
   }
 
   /** Overwrites a free slot with a whole block, and returns it. The slot stays free until it is retained. */
-  fill(block: Buffer): number {
+  fill(block: Buffer, writer: string | undefined): number {
     if (!this.#disk.hasSpace(this.#folder, BLOCK_SIZE)) throw diskIsFull();
+    if (writer !== undefined) this.#writers.requireShare(this.#folder, writer);
     let slot = this.#references.indexOf(0, this.#lowestFree);
     if (slot === -1) {
       slot = this.#references.length;
@@ -90,6 +96,7 @@ export class Slots {
     if (this.isCutShort) throw new VolumeError('internal', `a slot file in ${this.#folder} is cut short`);
     this.#lowestFree = slot;
     this.write(slot, 0, block);
+    if (writer !== undefined) this.#writers.charge(this.#folder, slot, writer);
     return slot;
   }
 
@@ -112,6 +119,7 @@ export class Slots {
       if (first < end || this.#references[first] !== 0) continue;
       for (end = first + 1; end % MAX_RUN !== 0 && this.#references[end] === 0; ) end += 1;
       this.#fileOf(first).punch(positionOf(first), (end - first) * BLOCK_SIZE);
+      this.#writers.refund(this.#folder, first, end);
       await yieldIfDue();
     }
   }

@@ -8,6 +8,7 @@ import { isImageSize } from './block-map.ts';
 import type { Image } from './image.ts';
 import { imageIds, Pool, type PoolOptions } from './pool.ts';
 import { diskIsFull } from './slots.ts';
+import { WRITERS_FILE, Writers } from './writers.ts';
 
 const MAX_IDLE_IMAGES = 16;
 
@@ -40,18 +41,23 @@ export class VolumeStore {
   }
 
   /** Finds the images, and clears away what an interrupted creation or removal has left. */
-  static async open(folder: string, options: Omit<PoolOptions, 'damaged'>): Promise<VolumeStore> {
+  static async open(folder: string, options: Omit<PoolOptions, 'damaged' | 'writers'>): Promise<VolumeStore> {
     const { disk } = options;
-    const store = new VolumeStore(folder, { ...options, damaged: new Map() });
+    const store = new VolumeStore(folder, { ...options, damaged: new Map(), writers: new Writers(disk) });
     for (const pool of (await disk.list(folder)).filter(isId)) {
       const path = join(folder, pool);
       const names = await disk.list(path);
       for (const name of names) if (name.endsWith('.new')) await disk.remove(join(path, name));
       await disk.syncFolder(path);
       for (const id of imageIds(names).filter(isId)) store.#poolIds.set(id, pool);
+      if (names.includes(WRITERS_FILE)) store.writers.load(path);
       await store.#removeIfEmpty(pool);
     }
     return store;
+  }
+
+  get writers(): Writers {
+    return this.#options.writers;
   }
 
   get ids(): string[] {
@@ -174,7 +180,9 @@ export class VolumeStore {
   async #removeIfEmpty(poolId: string): Promise<void> {
     const { disk } = this.#options;
     const path = join(this.#folder, poolId);
-    if ((await disk.list(path)).every((name) => name.startsWith('slots-'))) await disk.remove(path);
+    if (!(await disk.list(path)).every((name) => name.startsWith('slots-') || name === WRITERS_FILE)) return;
+    await disk.remove(path);
+    this.writers.forget(path);
   }
 }
 

@@ -147,12 +147,20 @@ try {
   assert.equal((await usageOf(OTHER)).Hsms, 1);
   passed.push('regions');
 
-  // One NBD request takes all space for content, and tags then take all space for rows.
-  await callOperator(data, 'SetStorageLimit', { AccountId: GREEDY, Unlimited: true });
+  // By default, one NBD request leaves space for the uploads of others.
   const createVolume = async () => element(succeeded(await call('ec2:CreateVolume', ZONE)), 'volumeId');
   const [filled = '', ...Resources] = await Promise.all(Array.from({ length: 151 }, createVolume));
   {
     using nbd = await attach(filled);
+    assert.equal((await nbd.request(WRITE_ZEROES, 0, 2 ** 30, NO_HOLE)).error, ENOSPC);
+  }
+  succeeded(await s3('PUT', `/kept-${OTHER}/small`, { ...other, body: Buffer.alloc(MIB / 2) }));
+  passed.push('share');
+
+  // Without a limit it takes all space for content, and tags then take all space for rows.
+  await callOperator(data, 'SetStorageLimit', { AccountId: GREEDY, Unlimited: true });
+  {
+    using nbd = await attach(await createVolume());
     assert.equal((await nbd.request(WRITE_ZEROES, 0, 2 ** 30, NO_HOLE)).error, ENOSPC);
   }
   succeeded(await call('kms:CreateKey', {}, other));

@@ -2,7 +2,7 @@ import { hash, randomUUID } from 'node:crypto';
 import { TaskQueue } from '../../../core/task-queue.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { BLOCK_SIZE } from '../../../volume-host/layout.ts';
-import { snapshotTable } from '../../ec2/index.ts';
+import { snapshotTable, writerOf } from '../../ec2/index.ts';
 import { hostFailure, invalid } from '../errors.ts';
 import { onSnapshot, operation, requireIndex, withDataKey } from '../operation.ts';
 import { blockRowId, blockTable, maskChecksum } from '../uploads.ts';
@@ -29,6 +29,7 @@ export const putSnapshotBlock = operation('PutSnapshotBlock', {
     if (hash('sha256', data, 'base64') !== Checksum)
       throw invalid('INVALID_BLOCK', 'The checksum is not the SHA-256 of the block.');
     const rowId = blockRowId(found.id, index);
+    const writer = await writerOf(ec2, found.value.account);
     const write = async (key: Uint8Array | undefined) => {
       const { rows, volumeHost, peers } = ec2;
       // The row changes before the block does, so that CompleteSnapshot never accepts the checksum of other content.
@@ -41,7 +42,7 @@ export const putSnapshotBlock = operation('PutSnapshotBlock', {
         return row?.value.salt === begun.salt ? row : undefined;
       };
       // The writer that changed the row last wins. One that it has overtaken counts as written and overwritten.
-      const block = { id, index, key, data, sequence: (before?.version ?? 0) + 1 };
+      const block = { id, index, key, data, writer, sequence: (before?.version ?? 0) + 1 };
       await volumeHost
         .callIf(async () => (await findOwn()) !== undefined, 'writeBlock', block)
         .catch(hostFailure(id));

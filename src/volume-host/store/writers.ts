@@ -1,0 +1,113 @@
+/**
+ * Counts the blocks that each account has written, and stops it at its default share of the disk (docs/decisions/ledger.md).
+ *
+ * The host must do this itself, because one NBD request can fill a disk. Images share blocks, even across accounts, so
+ * a slot is charged to the account that filled it, until it is free. Each pool has a file with the writer of each slot.
+ * That file is never synced and its errors are ignored: a wrong count must not cost a volume, and decides no access.
+ */
+import { join } from 'node:path';
+import { SHARE_RATIO } from '../../platform/files/disk-space.ts';
+import { OVER_SHARE, VolumeError } from '../errors.ts';
+import { BLOCK_SIZE } from '../layout.ts';
+import type { Writer } from '../messages.ts';
+import type { Disk, DiskFile } from './disk.ts';
+
+export const WRITERS_FILE = 'writers';
+/** An entry is the account's id plus one, or zero for none. */
+const ENTRY_SIZE = 6;
+const entryOf = (account: string): number => Number(account) + 1;
+const accountOf = (entry: number): string => String(entry - 1).padStart(12, '0');
+
+export class Writers {
+  readonly #disk: Disk;
+  /** The content of each pool's file, by the pool's folder. It takes 12 MiB for each TiB, and grows by doubling. */
+  readonly #files = new Map<string, Buffer>();
+  /** The number of slots that have each entry. */
+  readonly #counts = new Map<number, number>();
+  readonly #otherBytes = new Map<string, number | undefined>();
+
+  constructor(disk: Disk) {
+    this.#disk = disk;
+  }
+
+  /** The accounts that have blocks. */
+  get accounts(): string[] {
+    return [...this.#counts.keys()].map(accountOf);
+  }
+
+  bytesOf(account: string): number {
+    return (this.#counts.get(entryOf(account)) ?? 0) * BLOCK_SIZE;
+  }
+
+  /** Records what a front reports about an account, and returns the account. */
+  update(writer: Writer | undefined): string | undefined {
+    if (writer !== undefined) this.#otherBytes.set(writer.account, writer.otherBytes);
+    return writer?.account;
+  }
+
+  /** Throws VolumeError `full` if another block would take the account over its share. */
+  requireShare(pool: string, account: string): void {
+    const otherBytes = this.#otherBytes.get(account);
+    if (otherBytes === undefined) return;
+    const held = otherBytes + this.bytesOf(account) + BLOCK_SIZE;
+    if (!this.#disk.hasSpace(pool, BLOCK_SIZE + held / SHARE_RATIO))
+      throw new VolumeError('full', OVER_SHARE);
+  }
+
+  /** Reads the file of a pool. Call it once, before the pool is opened. */
+  load(pool: string): void {
+    this.#withFile(pool, (file) => {
+      const entries = Buffer.alloc(file.size() - (file.size() % ENTRY_SIZE));
+      file.read(entries, 0);
+      this.#files.set(pool, entries);
+      this.#count(entries, 1);
+    });
+  }
+
+  /** Charges a slot that was just filled. */
+  charge(pool: string, slot: number, account: string): void {
+    const at = slot * ENTRY_SIZE;
+    let entries = this.#files.get(pool) ?? Buffer.alloc(0);
+    if (at >= entries.length) entries = Buffer.concat([entries], 2 * at + ENTRY_SIZE);
+    this.#files.set(pool, entries);
+    const entry = entries.subarray(at, at + ENTRY_SIZE);
+    this.#count(entry, -1);
+    entry.writeUIntBE(entryOf(account), 0, ENTRY_SIZE);
+    this.#count(entry, 1);
+    this.#withFile(pool, (file) => file.write(entry, at));
+  }
+
+  /** Refunds the slots from `first` up to, but not including, `end`. */
+  refund(pool: string, first: number, end: number): void {
+    const entries = this.#files.get(pool)?.subarray(first * ENTRY_SIZE, end * ENTRY_SIZE);
+    if (!entries?.some((byte) => byte !== 0)) return;
+    this.#count(entries, -1);
+    entries.fill(0);
+    this.#withFile(pool, (file) => file.write(entries, first * ENTRY_SIZE));
+  }
+
+  /** Refunds a pool whose folder was removed. */
+  forget(pool: string): void {
+    this.#count(this.#files.get(pool) ?? Buffer.alloc(0), -1);
+    this.#files.delete(pool);
+  }
+
+  #count(entries: Buffer, change: number): void {
+    for (let at = 0; at < entries.length; at += ENTRY_SIZE) {
+      const entry = entries.readUIntBE(at, ENTRY_SIZE);
+      if (entry === 0) continue;
+      const count = (this.#counts.get(entry) ?? 0) + change;
+      if (count === 0) this.#counts.delete(entry);
+      else this.#counts.set(entry, count);
+    }
+  }
+
+  #withFile(pool: string, use: (file: DiskFile) => void): void {
+    try {
+      using closing = new DisposableStack();
+      use(closing.adopt(this.#disk.open(join(pool, WRITERS_FILE), 'create'), (file) => file.close()));
+    } catch {
+      // The files of the slots report a disk that is full or broken.
+    }
+  }
+}
