@@ -157,13 +157,12 @@ export class Pipeline {
     { request, authenticated, answer }: Arrival,
     caughtUp: Promise<void> | undefined,
   ): Promise<void> {
-    const { head, protocol, route, requestId, payloadHash } = request;
+    const { head, protocol, route, requestId } = request;
     const began = performance.now();
     let sender: Authenticated;
     try {
       if (caughtUp !== undefined) await caughtUp;
-      const { authenticator = protocol.authenticator } = route;
-      sender = await authenticator.authenticate(head, route.bound.service.name, payloadHash);
+      sender = await authenticate(request);
     } catch (thrown) {
       const error = toServiceError(thrown, route.bound.faults);
       if (error.fault === 'server') this.onAnswered?.(route.bound, performance.now() - began, error);
@@ -176,7 +175,9 @@ export class Pipeline {
     // An anonymous client's connection stays unauthenticated, so it can still be evicted.
     if (sender.caller.type !== 'Anonymous') authenticated(call.account);
     void asParty(party, async () => {
-      const source = new ExternalSource(request, call, this.#memory);
+      const source = new ExternalSource(request, call, this.#memory, (input) =>
+        this.#nextPage(request, input),
+      );
       let reply: Reply;
       let failure: ServiceError | undefined;
       try {
@@ -210,10 +211,7 @@ export class Pipeline {
       const checking = this.#parts.beforeResolve?.(call);
       if (checking !== undefined) await checking;
       const output = await this.#retryConflicts(call, () => this.#run(call, input));
-      answer = source.encode(output, (next) => {
-        call.restart();
-        return this.#run(call, next);
-      });
+      answer = source.encode(output);
       event = call.committed ?? this.#parts.encodeEvent(eventFacts(call));
     } catch (error) {
       await discard(answer);
@@ -228,6 +226,17 @@ export class Pipeline {
       throw error;
     }
     return answer;
+  }
+
+  /** A client decides how long a streamed listing lasts, so each page passes the checks of a new request. */
+  async #nextPage(request: Request, input: Fields): Promise<unknown> {
+    await this.catchUp();
+    const call = this.#callOf(request, await authenticate(request));
+    call.input = input;
+    // The event of the first page stands for all.
+    call.admission = 'authorised';
+    await this.#parts.beforeResolve?.(call);
+    return this.#run(call, input);
   }
 
   async #run(call: PipelineCall, input: Fields): Promise<unknown> {
@@ -367,6 +376,16 @@ export class Pipeline {
       stop();
     });
   }
+}
+
+function authenticate({
+  head,
+  protocol,
+  route,
+  payloadHash,
+}: Request): Authenticated | Promise<Authenticated> {
+  const { authenticator = protocol.authenticator } = route;
+  return authenticator.authenticate(head, route.bound.service.name, payloadHash);
 }
 
 /** Records the other accounts that own the call's targets. Each gets a copy of the event (platform/audit/event.ts). */

@@ -48,7 +48,7 @@ export interface ReplyStream {
 export interface Listing {
   readonly requestId: string;
   readonly input: Fields;
-  /** Authorises and runs the operation again, as part of the same event. It MUST only be used while the reply is sent. */
+  /** Authenticates, authorises and runs the request again, in the same event. It MUST only be used while the reply is sent. */
   nextPage(input: Fields): Promise<unknown>;
 }
 

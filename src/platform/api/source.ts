@@ -25,7 +25,7 @@ export interface Source<Answer> {
   /** Throws ServiceError if the call must not wait for its turn. */
   admit?(): void;
   read(): Fields | Promise<Fields>;
-  encode(output: unknown, nextPage: Listing['nextPage']): Answer;
+  encode(output: unknown): Answer;
   /** Absent for an internal call. */
   readonly protocol?: Protocol;
 }
@@ -38,12 +38,14 @@ export class ExternalSource implements Source<Reply> {
   readonly #request: Request;
   readonly #call: PipelineCall;
   readonly #memory: CallMemory;
+  readonly #nextPage: Listing['nextPage'];
 
-  constructor(request: Request, call: PipelineCall, memory: CallMemory) {
+  constructor(request: Request, call: PipelineCall, memory: CallMemory, nextPage: Listing['nextPage']) {
     this.protocol = request.protocol;
     this.#request = request;
     this.#call = call;
     this.#memory = memory;
+    this.#nextPage = nextPage;
   }
 
   admit(): void {
@@ -54,10 +56,11 @@ export class ExternalSource implements Source<Reply> {
     return this.#request.read();
   }
 
-  encode(output: unknown, nextPage: Listing['nextPage']): Reply {
+  encode(output: unknown): Reply {
     const { route, requestId } = this.#request;
     const { input = {}, bound } = this.#call;
-    const reply = route.encodeListing?.(output, { requestId, input, nextPage }) ?? route.encode(output);
+    const reply =
+      route.encodeListing?.(output, { requestId, input, nextPage: this.#nextPage }) ?? route.encode(output);
     // A call that may have changed something must get its answer.
     return this.#memory.holdReply(reply, this.#request, bound.operation.readOnly);
   }
