@@ -30,18 +30,35 @@ async function begin(): Promise<Socket> {
 }
 const answerOf = async (socket: Socket): Promise<string> => String((await once(socket, 'data'))[0]);
 
-test('incoming bodies share a memory budget, which is released when clients disconnect', async () => {
-  const first = await begin();
-  // Nothing tells a client that its bytes were taken in, so the next one is tried until it is refused.
-  let refused = '';
-  while (refused === '') refused = await tryOne();
-  assert.match(refused, /^HTTP\/1\.1 400 .*ThrottlingException/s);
-  first.destroy();
-  await once(first, 'close');
-  // The server may notice that a moment later.
-  let taken = 'ThrottlingException';
-  while (taken.includes('ThrottlingException')) taken = await sendWhole();
-  assert.match(taken, /MissingAuthenticationTokenException/);
+test('incoming bodies share a memory budget, and a stalled one keeps no other out', async () => {
+  const stalled = [await begin(), await begin()];
+  const answers = stalled.map(answerOf);
+  // Once one is refused, the other has the memory.
+  await Promise.race(answers);
+  const third = await begin();
+  for (const answer of answers) assert.match(await answer, /^HTTP\/1\.1 400 .*ThrottlingException/s);
+  third.write('x'.repeat(2000));
+  assert.match(await answerOf(third), /MissingAuthenticationTokenException/);
+});
+
+test('the body that has not grown for the longest time is evicted, and a disconnect frees memory', () => {
+  const memory = new BodyMemory(ROOM);
+  const ended: string[] = [];
+  function receive(name: string, bytes: number): EventEmitter {
+    const request = new EventEmitter();
+    readBody(request as IncomingMessage, { limit: 2 * ROOM, announced: undefined }, memory, (body) =>
+      ended.push(`${name}: ${body}`),
+    );
+    request.emit('data', Buffer.alloc(bytes));
+    return request;
+  }
+  const [growing, trickling] = [receive('growing', 2000), receive('trickling', 1)];
+  growing.emit('data', Buffer.alloc(2000));
+  trickling.emit('data', Buffer.alloc(1));
+  receive('disconnected', 6000).emit('close');
+  receive('new', 6000);
+  receive('huge', ROOM + 1);
+  assert.deepEqual(ended, ['trickling: no-memory', 'huge: no-memory']);
 });
 
 test('a refused body is discarded up to a limit, and then the connection is closed', async () => {
@@ -62,38 +79,22 @@ test('a refused body is discarded up to a limit, and then the connection is clos
   assert.ok(sent < 100_000_000, `${sent} bytes were taken`);
 });
 
-test('a body in one-byte chunks stays within its memory charge of twice its length', () => {
+test('a body in one-byte chunks stays within its memory charge of twice its length', (t) => {
   const length = 100_000;
   for (const announced of [undefined, length]) {
     const memory = new BodyMemory(2 * length - 1);
+    const evictOther = t.mock.fn();
+    memory.take(evictOther, length);
     const request = new EventEmitter();
     let body: unknown;
     readBody(request as IncomingMessage, { limit: 10 * length, announced }, memory, (read) => {
       body = read;
     });
     for (let i = 0; i < length; i++) request.emit('data', Buffer.of(i % 251));
-    assert.equal(memory.take(length), false, 'the body is counted');
+    assert.equal(evictOther.mock.callCount(), 1, 'the body is counted');
     request.emit('end');
-    assert.ok(memory.take(2 * length - 1), 'the body is counted no more');
-    assert.ok(body instanceof Buffer);
+    memory.take(evictOther, 2 * length - 1);
+    assert.ok(body instanceof Buffer, 'the body is counted no more, so it is not evicted');
     assert.deepEqual([body.length, body[500], body.buffer.byteLength <= 2 * length], [length, 249, true]);
   }
 });
-
-async function sendWhole(): Promise<string> {
-  const socket = await begin();
-  socket.write('x'.repeat(2000));
-  return answerOf(socket);
-}
-
-/** Returns the immediate answer to a second request. Empty if it was accepted; then it is closed. */
-async function tryOne(): Promise<string> {
-  const second = await begin();
-  const told = await Promise.race([
-    answerOf(second),
-    new Promise<string>((resolve) => setTimeout(resolve, 300, '')),
-  ]);
-  second.destroy();
-  await once(second, 'close');
-  return told;
-}

@@ -5,9 +5,13 @@ const EMPTY = Buffer.alloc(0);
 
 /**
  * Limits the memory for incomplete bodies of all connections together, because their senders are not authenticated yet.
+ * If new bodies were refused, stalled ones could keep everybody out. So the body that has not grown for the longest
+ * time is evicted instead. A buffer grows by doubling, so sending single bytes does not keep it.
  */
 export class BodyMemory {
   readonly #limit: number;
+  /** The bytes of each body, by the function that evicts it. The one that has grown last comes last. */
+  readonly #held = new Map<() => void, number>();
   #used = 0;
 
   /** `limit` in bytes. */
@@ -15,14 +19,23 @@ export class BodyMemory {
     this.#limit = limit;
   }
 
-  take(bytes: number): boolean {
-    if (this.#used + bytes > this.#limit) return false;
+  /** Sets the bytes of a body, and evicts others until they fit. Returns false if they exceed the whole limit. */
+  take(evict: () => void, bytes: number): boolean {
+    this.release(evict);
+    if (bytes > this.#limit) return false;
+    for (const evictOldest of this.#held.keys()) {
+      if (this.#used + bytes <= this.#limit) break;
+      this.release(evictOldest);
+      evictOldest();
+    }
+    this.#held.set(evict, bytes);
     this.#used += bytes;
     return true;
   }
 
-  give(bytes: number): void {
-    this.#used -= bytes;
+  release(evict: () => void): void {
+    this.#used -= this.#held.get(evict) ?? 0;
+    this.#held.delete(evict);
   }
 }
 
@@ -45,23 +58,17 @@ export function readBody(
 ): void {
   let held: Buffer = EMPTY;
   let size = 0;
-  let taken = 0;
-  /** Returns false if the memory budget is exhausted. The old buffer is not counted, as it is dropped at once. */
+  const evict = (): void => finish('no-memory');
+  /** Returns false if the body exceeds the memory budget. The old buffer is not counted, as it is dropped at once. */
   const grow = (needed: number): boolean => {
     const capacity = Math.min(announced ?? limit, Math.max(needed, 2 * held.length, MIN_CAPACITY));
-    memory.give(taken);
-    taken = 0;
-    if (!memory.take(capacity)) return false;
-    taken = capacity;
+    if (!memory.take(evict, capacity)) return false;
     const larger = Buffer.allocUnsafeSlow(capacity);
     held.copy(larger, 0, 0, size);
     held = larger;
     return true;
   };
-  const release = (): void => {
-    memory.give(taken);
-    taken = 0;
-  };
+  const release = (): void => memory.release(evict);
   const finish = (body: ReadBody): void => {
     release();
     request.off('data', onData).off('end', onEnd).off('close', release);
