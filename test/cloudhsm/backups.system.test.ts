@@ -4,6 +4,7 @@ import { mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
+import { jobTable } from '../../src/platform/jobs/job-record.ts';
 import { type BackupRecord, hsmBackupTable } from '../../src/services/cloudhsm/backup.ts';
 import { activeCluster, startCloudHsm, type TestCloudHsm } from '../support/cloudhsm-parts.ts';
 import { type CustomerCa, makeCustomerCa } from '../support/customer-ca.ts';
@@ -63,7 +64,15 @@ test('backups are made daily, and old ones are deleted with their files, except 
 test('a deleted backup is destroyed after seven days unless it was restored', async () => {
   const [, restored = '', gone = ''] = await backups('READY');
   for (const BackupId of [restored, gone]) await hsm.call('DeleteBackup', { BackupId });
+  const findTimer = async () =>
+    (await hsm.rows.scan(jobTable, 'hsm-destroy-backup/', { limit: 100 })).find(
+      ({ value }) => value.id === restored,
+    );
+  const timer = (await findTimer()) ?? assert.fail();
   await hsm.call('RestoreBackup', { BackupId: restored });
+  assert.equal(await findTimer(), undefined);
+  // Earlier versions left the timer in place.
+  await hsm.rows.commit(jobTable.insert(timer.id, timer.value));
   await hsm.call('ModifyBackupAttributes', { BackupId: restored, NeverExpires: true });
   await passDays(6);
   assert.ok((await backups('PENDING_DELETION')).includes(gone));

@@ -3,6 +3,8 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
+import { entriesOf } from '../../src/platform/database/charges.ts';
+import { jobTable } from '../../src/platform/jobs/job-record.ts';
 import { lineageTable } from '../../src/services/kms/lineage.ts';
 import { materialTable } from '../../src/services/kms/materials.ts';
 import { ACCOUNT, type CallOptions, OTHER_ACCOUNT, startKms, type TestKms } from '../support/kms.ts';
@@ -192,10 +194,27 @@ test('after its deletion date, a key is not found and its token is erased, but i
   assert.deepEqual(event?.envelope.resources, [Arn]);
 });
 
+const timersOf = async (kind: string, keyId: string) =>
+  (await kms.rows.scan(jobTable, `${kind}/`, { limit: 1000 })).filter(({ value }) => value.id === keyId);
+
+test('an account pays for each timer that EnableKeyRotation leaves', async () => {
+  const { KeyId } = await newKey();
+  for (let i = 0; i < 2; i++) await kms.call('EnableKeyRotation', { KeyId });
+  const refunds = (await timersOf('rotate-key', KeyId)).flatMap((timer) => entriesOf(jobTable.delete(timer)));
+  assert.deepEqual(
+    refunds.map(({ account }) => account),
+    [ACCOUNT, ACCOUNT],
+  );
+});
+
 test('a cancelled deletion destroys nothing when its date comes', async () => {
   const { KeyId } = await newKey();
   await kms.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
+  const [timer = assert.fail()] = await timersOf('destroy-key', KeyId);
   await kms.call('CancelKeyDeletion', { KeyId });
+  assert.deepEqual(await timersOf('destroy-key', KeyId), []);
+  // Earlier versions left the timer in place.
+  await kms.rows.commit(jobTable.insert(timer.id, timer.value));
   await pass(5);
   await kms.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 30 });
   await pass(5);

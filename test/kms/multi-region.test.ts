@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { after, before, test } from 'node:test';
+import { jobTable } from '../../src/platform/jobs/job-record.ts';
 import { materialTable } from '../../src/services/kms/materials.ts';
 import { startKms, type TestKms } from '../support/kms.ts';
 import { FOREVER, importing, NEW, plain } from './importing.ts';
@@ -275,4 +276,16 @@ test('new material deleted before its rotation is removed from replicas too', as
   const stored = await kms.rows.scan(materialTable, `111122223333/${OTHER}/${KeyId}/`, { limit: 10 });
   assert.equal(stored.length, 1);
   await decrypts(OTHER, await encrypt(HOME, KeyId));
+});
+
+test('cancelling the deletion of a replica keeps the timer of another with the same date', async () => {
+  const { KeyId } = (await call(HOME, 'CreateKey', { MultiRegion: true })).KeyMetadata;
+  for (const ReplicaRegion of [OTHER, THIRD]) await call(HOME, 'ReplicateKey', { KeyId, ReplicaRegion });
+  for (const region of [OTHER, THIRD]) await call(region, 'ScheduleKeyDeletion', { KeyId });
+  await call(OTHER, 'CancelKeyDeletion', { KeyId });
+  const timers = await kms.rows.scan(jobTable, 'destroy-key/', { limit: 1000 });
+  assert.deepEqual(
+    timers.filter(({ value }) => value.id === KeyId).map(({ value }) => value.payload.region),
+    [THIRD],
+  );
 });

@@ -4,10 +4,11 @@
  */
 
 import { randomUUID } from 'node:crypto';
+import { canonicalJson } from '../../core/canonical-json.ts';
 import type { Json, JsonObject } from '../../core/json.ts';
 import type { Rows, RowsChange } from '../database/rows-contract.ts';
-import { scanPages } from '../database/scan-all.ts';
-import { defineTable } from '../database/table.ts';
+import { scanAll, scanPages } from '../database/scan-all.ts';
+import { defineTable, joinChanges } from '../database/table.ts';
 
 export interface JobRequest {
   /** Identifies the job's subject. The same id may be scheduled many times. */
@@ -17,6 +18,11 @@ export interface JobRequest {
   /** Milliseconds since the epoch. */
   readonly due: number;
   readonly payload: JsonObject;
+  /**
+   * The account that pays for the row in the ledger. Set it if a tenant can pile up such jobs for a long time. The jobs
+   * of a legal order MUST NOT have it, because the account's usage would reveal them.
+   */
+  readonly payer?: string;
 }
 
 export interface JobRecord extends JobRequest {
@@ -40,8 +46,7 @@ export const jobTable = defineTable<JobRecord>({
   onReset: 'keep',
   token: 'none',
   files: 'none',
-  // The jobs of a legal order name the account, whose usage must not reveal them.
-  charges: 'none',
+  charges: { of: ({ value: { payer } }) => (payer === undefined ? undefined : { account: payer }) },
 });
 
 const KIND = /^[a-z][a-z0-9-]{0,62}$/;
@@ -50,8 +55,30 @@ const DUE_DIGITS = 15;
 /**
  * Returns the rows that schedule a job, for the caller's commit. The job runs at `due` or soon after, at least once.
  */
-export function schedule({ id, kind, due, payload }: JobRequest): RowsChange {
-  return putJob(due, { id, kind, due, payload, cursor: null, failures: 0, lease: null });
+export function schedule({ id, kind, due, payload, payer }: JobRequest): RowsChange {
+  return putJob(due, {
+    id,
+    kind,
+    due,
+    payload,
+    ...(payer && { payer }),
+    cursor: null,
+    failures: 0,
+    lease: null,
+  });
+}
+
+/** Returns the change that undoes `schedule`. A job that is due at `now` stays, because it may be running. */
+export async function unschedule(
+  rows: Rows,
+  { id, kind, due, payload }: JobRequest,
+  now: number,
+): Promise<RowsChange> {
+  if (due <= now) return {};
+  const jobs = await Array.fromAsync(scanAll(rows, jobTable, `${idBefore(kind, due)}/${id}/`));
+  // Subjects in different Regions or accounts can have the same id.
+  const own = jobs.filter(({ value }) => canonicalJson(value.payload) === canonicalJson(payload));
+  return joinChanges(own.map(jobTable.delete));
 }
 
 /** Returns the change that inserts a job due at `at`. Throws RangeError for an invalid kind or time. */

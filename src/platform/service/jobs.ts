@@ -7,8 +7,14 @@ import { type JobHandler, schedule } from '../jobs/job-runner.ts';
 /** Returns a function that builds the change that schedules a job. `due` is in milliseconds since the epoch. */
 export const schedulerOf =
   <Jobs>() =>
-  <Kind extends keyof Jobs & string>(kind: Kind, id: string, payload: Jobs[Kind], due: number): RowsChange =>
-    schedule({ id, kind, due, payload: payload as JsonObject });
+  <Kind extends keyof Jobs & string>(
+    kind: Kind,
+    id: string,
+    payload: Jobs[Kind],
+    due: number,
+    payer?: string,
+  ): RowsChange =>
+    schedule({ id, kind, due, payload: payload as JsonObject, ...(payer && { payer }) });
 
 interface Handler<Payload> extends Pick<JobHandler, 'destructive' | 'isSerial'> {
   run(payload: Payload, time: { readonly now: number; readonly due: number }): Promise<void>;

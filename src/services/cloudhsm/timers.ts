@@ -1,5 +1,7 @@
 /** The durable jobs that are committed with changes to clusters. */
 import type { AccountRegion } from '../../core/ids.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { unschedule } from '../../platform/jobs/job-record.ts';
 import { schedulerOf } from '../../platform/service/jobs.ts';
 
 export interface ClusterTimer extends AccountRegion {
@@ -34,6 +36,8 @@ export const clusterTimers = {
   deleteHsm: (of: HsmTimer, due: number) => schedule('hsm-delete', of.hsmId, of, due),
   takeBackup: (of: BackupTimer, due: number) => schedule('hsm-take-backup', of.backupId, of, due),
   destroyBackup: (of: BackupTimer, due: number) => schedule('hsm-destroy-backup', of.backupId, of, due),
+  cancelDestruction: (rows: Rows, of: BackupTimer, due: number, now: number) =>
+    unschedule(rows, { kind: 'hsm-destroy-backup', id: of.backupId, payload: { ...of }, due }, now),
   dailyBackup: (of: ClusterTimer, due: number) => schedule('hsm-daily-backup', of.clusterId, of, due),
   expireBackups: (of: ClusterTimer, due: number) => schedule('hsm-expire-backups', of.clusterId, of, due),
 };

@@ -3,6 +3,8 @@
  * that needs the timer. `due` is in milliseconds since the epoch.
  */
 import type { AccountRegion } from '../../core/ids.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { unschedule } from '../../platform/jobs/job-record.ts';
 import { schedulerOf } from '../../platform/service/jobs.ts';
 import type { KeyRecord } from './key.ts';
 import type { KeyStoreRecord } from './key-store.ts';
@@ -58,12 +60,15 @@ const ofStore = ({ account, region, id }: StoreName) => ({ account, region, stor
 export type Timers = typeof timers;
 export const timers = {
   /** Schedules a check of whether the key's rotation is due. */
-  rotateAt: (key: KeyRecord, due: number) => schedule('rotate-key', key.id, ofKey(key), due),
+  rotateAt: (key: KeyRecord, due: number) => schedule('rotate-key', key.id, ofKey(key), due, key.account),
   /** Schedules the key's destruction, which happens only if its deletion is still pending. */
   destroyAt: (key: KeyRecord, due: number) => schedule(DESTROY, key.id, ofKey(key), due),
+  /** Removes the timer of the key's deletion date, if it has one. */
+  cancelDestruction: (rows: Rows, key: KeyRecord, now: number) =>
+    unschedule(rows, { kind: DESTROY, id: key.id, payload: ofKey(key), due: key.deletionDate ?? now }, now),
   /** Schedules a check of whether imported material has expired. */
   expireAt: (key: KeyRecord, materialId: string, due: number) =>
-    schedule(EXPIRE, key.id, { ...ofKey(key), materialId }, due),
+    schedule(EXPIRE, key.id, { ...ofKey(key), materialId }, due, key.account),
   /** Schedules the erasure of an import key. */
   dropImportKeyAt: (key: KeyRecord, publicKeyHash: string, due: number) =>
     schedule('drop-import-key', key.id, { ...ofKey(key), publicKeyHash }, due),

@@ -1,3 +1,4 @@
+import { joinChanges } from '../../../platform/database/table.ts';
 import { existing } from '../../../platform/service/resolvers.ts';
 import { replaceBackup } from '../backup.ts';
 import { operation } from '../cloudhsm.ts';
@@ -5,20 +6,22 @@ import { describeBackup } from '../cluster/describe.ts';
 import { invalidRequest } from '../errors.ts';
 import { backupResource } from '../resources.ts';
 
-/** CloudHSM API reference, "RestoreBackup". Undoes DeleteBackup, whose scheduled job then does nothing. */
+/** CloudHSM API reference, "RestoreBackup". Undoes DeleteBackup, and removes its timer. */
 export const restoreBackup = operation('RestoreBackup', {
   on: existing(backupResource, 'BackupId'),
   accepts: 'all',
   readOnly: false,
   audit: ['BackupId'],
-  async run(_input, call, backup) {
+  async run(_input, call, backup, { rows, timers }) {
     const { value } = backup;
     if (value.state !== 'PENDING_DELETION')
       throw invalidRequest(`The backup ${value.id} is in state ${value.state}, not PENDING_DELETION.`);
     if (value.isErasing) throw invalidRequest(`The backup ${value.id} is already being destroyed.`);
-    const { deletion: _deletion, ...kept } = value;
+    const { deletion = call.time, ...kept } = value;
     const restored = { ...kept, state: 'READY' } as const;
-    await call.commit(replaceBackup(backup, restored));
+    const { account, region, id: backupId } = value;
+    const timer = await timers.cancelDestruction(rows, { account, region, backupId }, deletion, call.time);
+    await call.commit(joinChanges(replaceBackup(backup, restored), timer));
     return { Backup: describeBackup(restored) };
   },
 });

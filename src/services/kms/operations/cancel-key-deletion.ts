@@ -1,3 +1,4 @@
+import { joinChanges } from '../../../platform/database/table.ts';
 import { replaceKey } from '../change.ts';
 import { invalidState } from '../errors.ts';
 import { onKey } from '../handler.ts';
@@ -12,9 +13,10 @@ export const cancelKeyDeletion = onKey('CancelKeyDeletion', {
   state: 'pendingDeletion',
   readOnly: false,
   audit: ['KeyId'],
-  async run(_input, call, key) {
+  async run(_input, call, key, { rows, timers }) {
     if (key.value.isDeletionFinal) throw invalidState(`${arnOf(key.value)} is being deleted.`);
-    await call.commit(replaceKey(key, withState(withoutDeletion(key.value), 'Disabled')));
+    const timer = await timers.cancelDestruction(rows, key.value, call.time);
+    await call.commit(joinChanges(replaceKey(key, withState(withoutDeletion(key.value), 'Disabled')), timer));
     return { KeyId: arnOf(key.value) };
   },
 });
