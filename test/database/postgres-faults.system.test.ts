@@ -178,6 +178,7 @@ test('a standby is not read until it is promoted', async (t) => {
     store.getTogether([row('a')]),
     store.scan('key', '', { limit: 1 }),
     store.count('key', ''),
+    store.usage(),
     store.changes('0', 1),
     store.position(),
     store.commit({ put: [row('b')] }),

@@ -44,6 +44,8 @@ test(
     assert.equal((await put('/limited/a', 600)).status, 200);
     // The account's rows take less than 26 KiB.
     assert.match((await run('limit', ACCOUNT, '1046KiB')).stdout, /may store 1\.0 MiB/);
+    // A limit on HSMs alone leaves the storage limit as it is.
+    assert.match((await run('limit', ACCOUNT, '--hsms', '3')).stdout, /HSMs .* is 3/);
 
     const refused = await put('/limited-too/b', 600);
     assert.deepEqual([refused.status, refused.code], [403, 'QuotaExceeded']);
@@ -88,6 +90,7 @@ test(
     assert.match((await run('limit', ACCOUNT, '1KiB')).stdout, /It already holds/);
     assert.equal((await run('limit', ACCOUNT, 'none')).code, 0);
     assert.equal((await put('/limited-too/d', 200)).status, 200);
+    assert.equal((await run('limit', ACCOUNT)).code, 2);
     assert.equal((await run('limit', ACCOUNT, '5 apples')).code, 2);
     assert.equal((await run('limit', '123456789012', '5GiB')).code, 1);
   },

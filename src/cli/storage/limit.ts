@@ -19,23 +19,33 @@ export function registerLimit(storage: Command): void {
     .description('limit how much an account may store, and how many HSMs it may run')
     .argument('<account>', 'twelve digits', parseAccountArgument)
     .argument(
-      '<size>',
-      'such as 500GiB; `default` for a share of the free space; `none` for no limit',
+      '[size]',
+      'such as 500GiB; `default` for a share of the free space; `none` for no limit; leave it out to set only --hsms',
       parseSize,
     )
     .option('--hsms <count>', 'the most HSMs in all Regions together', parseCount);
-  addServerOptions(command).action(async (AccountId: string, size: Size, { data, json, hsms }: Options) => {
-    const Limit = typeof size === 'number' ? size : undefined;
-    const input = { AccountId, Limit, Unlimited: size === 'none' || undefined, Hsms: hsms };
-    await callOperator(data, 'SetStorageLimit', input);
-    if (json) return printJson(input);
-    if (Limit !== undefined) print(`Account ${AccountId} may store ${readableSize(Limit)}.`);
-    else print(`Account ${AccountId} has ${size === 'none' ? 'no' : 'the default'} storage limit.`);
-    if (hsms !== undefined) print(`Its limit on HSMs is ${hsms}.`);
-    const held = (await callOperator(data, 'GetStorageUsage', { AccountId })).Accounts[0]?.Bytes ?? 0;
-    if (Limit !== undefined && held >= Limit)
-      print(`It already holds ${readableSize(held)}, so it can add nothing until it deletes some of that.`);
-  });
+  addServerOptions(command).action(
+    async (AccountId: string, size: Size | undefined, { data, json, hsms }: Options) => {
+      if (size === undefined && hsms === undefined) command.error('error: give a size, --hsms, or both');
+      const Limit = typeof size === 'number' ? size : undefined;
+      const input = {
+        AccountId,
+        Limit,
+        Unlimited: size === 'none' || undefined,
+        KeepLimit: size === undefined || undefined,
+        Hsms: hsms,
+      };
+      await callOperator(data, 'SetStorageLimit', input);
+      if (json) return printJson(input);
+      if (Limit !== undefined) print(`Account ${AccountId} may store ${readableSize(Limit)}.`);
+      else if (size !== undefined)
+        print(`Account ${AccountId} has ${size === 'none' ? 'no' : 'the default'} storage limit.`);
+      if (hsms !== undefined) print(`The limit on the HSMs of account ${AccountId} is ${hsms}.`);
+      const held = (await callOperator(data, 'GetStorageUsage', { AccountId })).Accounts[0]?.Bytes ?? 0;
+      if (Limit !== undefined && held >= Limit)
+        print(`It already holds ${readableSize(held)}, so it can add nothing until it deletes some of that.`);
+    },
+  );
 }
 
 const UNITS = ['', 'KiB', 'MiB', 'GiB', 'TiB'];

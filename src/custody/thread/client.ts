@@ -29,6 +29,8 @@ import {
 
 /** The thread ends, and frees its memory, after this long without a question. */
 const IDLE_MS = 15 * 60_000;
+/** Beyond this heap the thread ends, and its open questions fail. The next question starts a new one. */
+const resourceLimits = { maxOldGenerationSizeMb: 1024 };
 /** A message is copied without yielding, so a long list is sent in parts. */
 const ITEMS_PER_MESSAGE = 100;
 
@@ -82,7 +84,14 @@ export class CustodyThread {
       blockingPort: port2,
       signal,
     };
-    const options = { workerData, transferList: [port2], execArgv: [], env: {}, name: 'custody' };
+    const options = {
+      workerData,
+      transferList: [port2],
+      execArgv: [],
+      env: {},
+      name: 'custody',
+      resourceLimits,
+    };
     const worker = new Worker(programFile('custody/thread/worker'), options);
     const running = { worker, blockingPort: port1, signal };
     worker.on('message', (message: FromThread) => {

@@ -9,19 +9,29 @@ import type { OperatorParts } from '../parts.ts';
 export const setStorageLimit = ({ rows }: OperatorParts) =>
   operatorOperation({
     name: 'SetStorageLimit',
-    /** `Limit` is in bytes. Without it, the default applies, or no limit if `Unlimited` is set. Without `Hsms`, that limit stays. */
+    /**
+     * `Limit` is in bytes. Without it, the default applies, or no limit with `Unlimited`, or the present one with
+     * `KeepLimit`. Without `Hsms`, that limit stays.
+     */
     input: structure(
-      { AccountId: accountId, Limit: { ...count, min: 0 }, Unlimited: flag, Hsms: { ...count, min: 0 } },
-      ['Limit', 'Unlimited', 'Hsms'],
+      {
+        AccountId: accountId,
+        Limit: { ...count, min: 0 },
+        Unlimited: flag,
+        KeepLimit: flag,
+        Hsms: { ...count, min: 0 },
+      },
+      ['Limit', 'Unlimited', 'KeepLimit', 'Hsms'],
     ),
     output: structure({}),
     readOnly: false,
-    audit: ['AccountId', 'Limit', 'Unlimited', 'Hsms'],
-    async run({ AccountId, Limit, Unlimited, Hsms }, call) {
+    audit: ['AccountId', 'Limit', 'Unlimited', 'KeepLimit', 'Hsms'],
+    async run({ AccountId, Limit, Unlimited, KeepLimit, Hsms }, call) {
       const found = await rows.get(accountTable, AccountId);
       if (found === undefined) throw noSuchAccount(AccountId);
-      const { storageLimit: _, ...account } = found.value;
-      const storageLimit = Limit ?? (Unlimited ? null : undefined);
+      const { storageLimit: present, ...account } = found.value;
+      const kept = KeepLimit ? present : undefined;
+      const storageLimit = Limit ?? (Unlimited ? null : kept);
       call.record.resources.push(rootArn(account.id));
       await call.commit(
         accountTable.update(found, {

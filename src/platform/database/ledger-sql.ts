@@ -6,7 +6,7 @@ export const allEntriesSql = (ledger: string): string => `
   FROM ${ledger} ORDER BY account, bucket, tbl`;
 
 /** Sums the entries of the accounts from $1 to $2, and those of their buckets. */
-export const usageSql = (ledger: string): string => `
+export const usageSql = (ledger: string, precondition = 'true'): string => `
   SELECT payer AS account, sum(row_count) AS "rowCount", sum(row_bytes) AS "rowBytes", sum(content_bytes) AS "contentBytes",
     sum(provisioned_bytes) AS "provisionedBytes", sum(processes) AS processes
   FROM (
@@ -14,7 +14,7 @@ export const usageSql = (ledger: string): string => `
     UNION ALL
     SELECT own.account, inside.* FROM ${ledger} own CROSS JOIN ${ledger} inside
     WHERE own.account BETWEEN $1 AND $2 AND own.bucket <> '' AND inside.account = '' AND inside.bucket = own.bucket
-  ) entries GROUP BY payer ORDER BY payer`;
+  ) entries WHERE ${precondition} GROUP BY payer ORDER BY payer`;
 
 /** Returns the arguments of `usageSql` for one account, or for all. */
 export const accountRange = (account: string | undefined): readonly [first: string, last: string] =>

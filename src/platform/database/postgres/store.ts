@@ -133,7 +133,7 @@ export class PostgresStore implements Store {
   }
 
   usage(account?: string) {
-    return this.database.query<AccountUsage>(usageSql('lockholm.ledger'), accountRange(account));
+    return this.database.query<AccountUsage>(usageSql('lockholm.ledger', ON_PRIMARY), accountRange(account));
   }
 
   async commit(change: StoreChange) {
