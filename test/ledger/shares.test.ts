@@ -1,0 +1,39 @@
+/** The parts outside the ledger that keep one account from taking what others need. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
+import { MIB } from '../../src/core/lru-cache.ts';
+import { asParty } from '../../src/core/party.ts';
+import { PART_BYTES, PartBudget } from '../../src/platform/bucket/upload.ts';
+import { EntrySums, entriesOf } from '../../src/platform/database/charges.ts';
+import type { RowsChange } from '../../src/platform/database/rows-contract.ts';
+import type { CloudHsm } from '../../src/services/cloudhsm/cloudhsm.ts';
+import { AuditHeads } from '../../src/services/cloudhsm/cluster/audit-heads.ts';
+import type { StoredCluster } from '../../src/services/cloudhsm/cluster.ts';
+
+test("one account's uploads to a bucket leave a quarter of the parts to others", async () => {
+  const budget = new PartBudget(4 * PART_BYTES);
+  const served: string[] = [];
+  const parts = ['a', 'a', 'a', 'a (anonymous)', 'b'].map((party) =>
+    asParty(party, () => budget.acquire()).finally(() => served.push(party)),
+  );
+  await setImmediate();
+  assert.deepEqual(served, ['a', 'a', 'a', 'b']);
+  for (const part of parts) (await part)();
+});
+
+test("the growth of an HSM's audit log is charged to its account", async () => {
+  const account = '111122223333';
+  const hsms = [{ id: 'hsm-a', state: 'ACTIVE', logBytes: MIB }];
+  const cluster = { id: 'row', value: { account, region: 'us-east-1', id: 'cluster-a', hsms } };
+  const status = { identity: Buffer.alloc(1), audit: { sequence: 10_000, hash: 'a'.repeat(64) } };
+  const changes: RowsChange[] = [];
+  const parts = {
+    host: { state: () => 'active', status: () => status },
+    events: { commit: (change: RowsChange) => changes.push(change) },
+    clock: { now: () => 0 },
+  };
+  await new AuditHeads().record(cluster as unknown as StoredCluster, parts as unknown as CloudHsm);
+  const [charged] = new EntrySums(changes.flatMap(entriesOf)).entries;
+  assert.deepEqual([charged?.account, charged?.contentBytes], [account, 2 * MIB]);
+});
