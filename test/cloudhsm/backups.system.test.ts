@@ -65,14 +65,14 @@ test('a deleted backup is destroyed after seven days unless it was restored', as
   const [, restored = '', gone = ''] = await backups('READY');
   for (const BackupId of [restored, gone]) await hsm.call('DeleteBackup', { BackupId });
   const findTimer = async () =>
-    (await hsm.rows.scan(jobTable, 'hsm-destroy-backup/', { limit: 100 })).find(
+    (await hsm.parts.rows.scan(jobTable, 'hsm-destroy-backup/', { limit: 100 })).find(
       ({ value }) => value.id === restored,
     );
   const timer = (await findTimer()) ?? assert.fail();
   await hsm.call('RestoreBackup', { BackupId: restored });
   assert.equal(await findTimer(), undefined);
   // Earlier versions left the timer in place.
-  await hsm.rows.commit(jobTable.insert(timer.id, timer.value));
+  await hsm.parts.rows.commit(jobTable.insert(timer.id, timer.value));
   await hsm.call('ModifyBackupAttributes', { BackupId: restored, NeverExpires: true });
   await passDays(6);
   assert.ok((await backups('PENDING_DELETION')).includes(gone));

@@ -85,6 +85,7 @@ export async function startOperator(options: TestOperatorOptions = {}): Promise<
     owner: 'test',
   });
   const parts: OperatorParts = {
+    ledger: { blocks: { bytes: new Map(), isOnDisk: false } },
     store,
     tables,
     rows,

@@ -1,5 +1,5 @@
 /**
- * Run with the folder of a small file system. The first account, which has no limit, takes all that it can with every
+ * Run with the folder of a small file system. The first account, whose limit is removed, takes all that it can with every
  * operation of every service. Prints the steps that have passed, as one line of JSON.
  */
 import assert from 'node:assert/strict';
@@ -149,7 +149,7 @@ try {
 
   // By default, one NBD request leaves space for the uploads of others.
   const createVolume = async () => element(succeeded(await call('ec2:CreateVolume', ZONE)), 'volumeId');
-  const [filled = '', ...Resources] = await Promise.all(Array.from({ length: 151 }, createVolume));
+  const [filled = '', rest = '', ...Resources] = await Promise.all(Array.from({ length: 152 }, createVolume));
   {
     using nbd = await attach(filled);
     assert.equal((await nbd.request(WRITE_ZEROES, 0, 2 ** 30, NO_HOLE)).error, ENOSPC);
@@ -160,7 +160,7 @@ try {
   // Without a limit it takes all space for content, and tags then take all space for rows.
   await callOperator(data, 'SetStorageLimit', { AccountId: GREEDY, Unlimited: true });
   {
-    using nbd = await attach(await createVolume());
+    using nbd = await attach(rest);
     assert.equal((await nbd.request(WRITE_ZEROES, 0, 2 ** 30, NO_HOLE)).error, ENOSPC);
   }
   succeeded(await call('kms:CreateKey', {}, other));

@@ -2,6 +2,7 @@
  * Run with a folder on a tiny file system: fills it, and shows that a full disk refuses commits, keeps what was
  * answered, and is over once there is space again. Prints one line of JSON.
  */
+import assert from 'node:assert/strict';
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { StoreError } from '../../../src/platform/database/contract.ts';
@@ -18,6 +19,9 @@ const row = (id: string) => ({
   content: Buffer.alloc(20_000, id),
   mac: Buffer.from('m'),
 });
+
+// The disk has room for a vacuum of the empty store, but not for the events that may arrive meanwhile.
+await assert.rejects(store.erase(), { code: 'full' });
 
 const answered: string[] = [];
 const codes = new Set<string>();
