@@ -9,6 +9,7 @@ import { FATAL_EXIT } from '../engine/protocol/ipc.ts';
 import { routesOf } from '../wire/link.ts';
 import { createLog, errorOrigin, type Log } from '../wire/process-log.ts';
 import { ClientConnections } from './client-connections.ts';
+import { StoreFile } from './files/file.ts';
 import { approveByHost, removeMember } from './operations/cluster.ts';
 import { HsmError } from './protocol/errors.ts';
 import { toHost, toHsm } from './protocol/host-messages.ts';
@@ -93,7 +94,7 @@ function hostLink(
       machine.hasReplica = hasReplica;
       return {};
     },
-    setDiskLow: ({ isLow }) => done(() => machine.audit?.setRationed(isLow)),
+    setDiskLow: ({ isLow }) => done(() => machine.audit?.setRationed(isLow, new StoreFile(descriptors.log))),
     pauseClients: ({ isPaused }) => done(() => clients.setPaused(isPaused)),
     recheckOthers: ({ others }) => done(() => machine.activateIfCaughtUp(others)),
     backup: () => machine.backup(),

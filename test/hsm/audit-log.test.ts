@@ -154,10 +154,22 @@ test('on a disk that is nearly full, the log grows by no more than its daily all
   const log = new AuditLog(opened('').fd);
   log.signWith(() => Buffer.alloc(64));
   const login = () => log.write('LOGIN', { details: { padding: 'x'.repeat(600_000) } });
-  log.setRationed(true);
+  log.setRationed(true, { size: 0 });
   assert.deepEqual([login(), login()], [1, 2]);
   assert.throws(login, { code: 'full' });
   assert.equal(log.write('STOP'), 3);
-  log.setRationed(false);
+  log.setRationed(false, { size: 0 });
   assert.equal(login(), 4);
+});
+
+test("the growth of the keys' file uses up the same allowance, but its earlier size does not", () => {
+  const log = new AuditLog(opened('').fd);
+  log.signWith(() => Buffer.alloc(64));
+  const keys = { size: 2 ** 30 };
+  log.setRationed(true, keys);
+  assert.deepEqual([log.write('LOGIN'), log.write('LOGIN')], [1, 2]);
+  keys.size += 2 ** 21;
+  log.setRationed(true, keys);
+  assert.equal(log.write('LOGIN'), 3);
+  assert.throws(() => log.write('LOGIN'), { code: 'full' });
 });

@@ -25,7 +25,7 @@ const MAX_LINES = 500;
 const MAX_READ = 512 * 1024;
 /** The offset of every 64th line is kept in memory as a sparse index. */
 const STEP = 64;
-/** The bytes that a log may add on a disk that is nearly full: 1 MiB a day. */
+/** The bytes that an HSM may add to its files on a disk that is nearly full: 1 MiB a day. */
 const RATION = { burst: 2 ** 20, perSecond: 2 ** 20 / 86_400 };
 
 /** Appends and reads entries, which are numbered from 1. All I/O is synchronous. */
@@ -36,7 +36,8 @@ export class AuditLog {
   readonly #offsets: number[] = [];
   readonly #uses = new Map<string, number>();
   readonly #ration = new TokenBucket(RATION);
-  #isRationed = false;
+  /** Present while the log is rationed. `counted` is the size of the keys' file up to which the ration was spent. */
+  #rationed: { readonly keys: Pick<StoreFile, 'size'>; counted: number } | undefined;
   #lines = 0;
   #end = 0;
   #previous = FIRST_PREVIOUS;
@@ -78,9 +79,12 @@ export class AuditLog {
     this.#sign = sign;
   }
 
-  /** Keeps the tenant's logins and changes from taking the last of a disk that other accounts need too. */
-  setRationed(isRationed: boolean): void {
-    this.#isRationed = isRationed;
+  /**
+   * Keeps the tenant's logins and changes from taking the last of a disk that other accounts need too. The growth of
+   * the file of `keys` counts as well, because a change with one short entry can append all keys to it again.
+   */
+  setRationed(isRationed: boolean, keys: Pick<StoreFile, 'size'>): void {
+    this.#rationed = isRationed ? (this.#rationed ?? { keys, counted: keys.size }) : undefined;
   }
 
   /** Durably appends an entry and returns its number. Throws `full`, or `state` if there is no key to sign it. */
@@ -90,7 +94,7 @@ export class AuditLog {
     const sequence = this.#lines + 1;
     const entry = { sequence, boot: this.boot, time: Date.now(), opcode, result, ...facts };
     const line = Buffer.from(`${auditLine({ ...entry, previous: this.#previous }, this.#sign)}\n`);
-    if (this.#isRationed && !needsNoKey(opcode)) this.#spendRation(line.length);
+    if (!needsNoKey(opcode)) this.#spendRation(line.length);
     this.file.write(this.#end, line);
     this.#count(line.subarray(0, -1));
     return sequence;
@@ -131,9 +135,12 @@ export class AuditLog {
   }
 
   #spendRation(bytes: number): void {
+    if (this.#rationed === undefined) return;
     const now = performance.now();
     if (this.#ration.waitMs(now) > 0) throw diskFull();
-    this.#ration.spend(bytes, now);
+    const { keys, counted } = this.#rationed;
+    this.#rationed.counted = keys.size;
+    this.#ration.spend(bytes + Math.max(0, keys.size - counted), now);
   }
 
   #replay(line: Buffer): void {
