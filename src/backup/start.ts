@@ -25,12 +25,13 @@ import { backupBucket } from '../settings/backup.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { StartContext } from '../settings/start-context.ts';
 import type { VolumeClient } from '../volume-host/client.ts';
-import { BackupError } from './errors.ts';
+import { BackupError, RolledBackError } from './errors.ts';
 import type { NodeCommits } from './nodes/node-commits.ts';
 import { PROGRESS_ROW, progressTable } from './nodes/records.ts';
 import { SharedBackup } from './nodes/shared-backup.ts';
 import { listBackups } from './record.ts';
-import type { RepositoryPlace } from './repository/access.ts';
+import { isHeld, refuseHeld, storeHold } from './recover/stored-hold.ts';
+import { accessThrough, type RepositoryPlace, repositoryProcess } from './repository/access.ts';
 import type { Suspension } from './restore/suspension.ts';
 import { CleanStop } from './stop/clean-stop.ts';
 import type { HandOver } from './stop/hand-over.ts';
@@ -41,6 +42,7 @@ import { CommitTracker } from './write/commit-tracker.ts';
 import { ContinuousBackup } from './write/continuous.ts';
 import { JournalSegments } from './write/journal-segments.ts';
 import { LoneSnapshots } from './write/lone-snapshots.ts';
+import { readOwnHead } from './write/session.ts';
 import type { BackupSource } from './write/source.ts';
 
 const MIN_FREE_BYTES = 2 * 1024 ** 3;
@@ -56,7 +58,7 @@ interface BackupStart extends StartContext, Pick<BackupSource, 'store'> {
   readonly commits: CommitTracker | NodeCommits;
   readonly node: string;
   readonly leader: Leader;
-  readonly audit: Pick<Audit, 'journal'>;
+  readonly audit: Pick<Audit, 'journal' | 'lastTimeFound'>;
   readonly journalStore: JournalStore;
   readonly authenticator: LogAuthenticator;
   readonly events: EventParts;
@@ -156,6 +158,7 @@ export async function bindBackup(front: BackupStart) {
     },
     behind(error: BackupError) {
       refusal = error;
+      if (!source.isNode) hold(error);
       // The supervisor restarts the front, which is then held, or refuses to start.
       if (isStarted) process.exit(1);
     },
@@ -198,6 +201,23 @@ export async function bindBackup(front: BackupStart) {
     return (await continuous?.mayRemove()) ?? true;
   }
 
+  function hold(reason: BackupError): void {
+    // A server that is replaced while it runs was up to date until now.
+    const wasCurrent = isStarted && !(reason instanceof RolledBackError);
+    try {
+      storeHold(data, wasCurrent ? clock.now() : audit.lastTimeFound);
+    } catch (error) {
+      log.error('the hold could not be stored', { error });
+    }
+  }
+
+  /** Rejects like `readOwnHead`, and writes nothing. */
+  function compare(repository: string): Promise<unknown> {
+    const own = { ...parts, path: repository };
+    const child = closing.adopt(repositoryProcess(own), (open) => open.kill());
+    return readOwnHead(accessThrough(child, stopping.signal), own);
+  }
+
   function recoverOthers(): () => void {
     const recover = () =>
       lone.recover().catch((error: unknown) => log.warn('a backup was not recorded', { error }));
@@ -218,6 +238,7 @@ export async function bindBackup(front: BackupStart) {
     cleanStop,
     /** Rejects with BackupError if the server is behind its repository. */
     async start(): Promise<void> {
+      if (!source.isNode && isHeld(data)) await refuseHeld(path === null ? undefined : compare(path));
       await continuous?.start();
       isStarted = true;
       if (refusal !== undefined) throw refusal;

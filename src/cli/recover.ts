@@ -22,7 +22,7 @@ export function registerRecover(program: Command, settings: BackupSettings): voi
     .description('say what a server has lost or refuses, and bring it back into service')
     .option('--yes', 'do what is shown; without this, it is only shown')
     .option('--rows <digest>', 'the refused rows to accept, as lockholm rows check names them')
-    .option('--keep', 'on nodes, keep the database as it is, and accept that later changes are lost')
+    .option('--keep', 'keep the database as it is, and accept that later changes are lost')
     .option('--new-log', 'accept the journal as it is, although the server finds nothing wrong with it');
   withRequestOptions(command)
     .option('--data <folder>', 'data folder of the server (LOCKHOLM_DATA; default: ./data)')

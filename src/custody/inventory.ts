@@ -147,7 +147,10 @@ export const dataFolderFiles: Files = [
   [/^(?:history|recover)\.json$/, noSecret],
   [/^(?:replaced|recovering)\//, 'rows'],
   [/^(?:front-)?lock\.(?:db|db-journal|pid)$/, noSecret],
-  [/^(?:VERSION|node|config|erasure-failed|restore\.json|unsaved-keys\.json|later-calls\.jsonl)$/, noSecret],
+  [
+    /^(?:VERSION|node|held|config|erasure-failed|restore\.json|unsaved-keys\.json|later-calls\.jsonl)$/,
+    noSecret,
+  ],
 ];
 
 export const backupFiles: Files = [

@@ -48,6 +48,9 @@ test('it is held, and one command rolls it forward', async () => {
 
   await cp(repository, join(folder, 'earlier-repository'), { recursive: true });
   const files = await filesIn(repository);
+  await (await startHeld(data, args)).stop();
+  await cp(data, join(folder, 'kept'), { recursive: true });
+  // This start finds the stored hold.
   const held = started.adopt(await startHeld(data, args), (open) => open.stop());
   assert.deepEqual(await filesIn(repository), files);
   const { code, stdout, stderr } = await lockholm(['recover', '--yes', '--data', data]);
@@ -57,6 +60,23 @@ test('it is held, and one command rolls it forward', async () => {
   await ledger.assertKept(kms);
   assert.equal(await (await s3.getObject(object)).Body?.transformToString(), 'content');
   assert.match((await lockholm(['status', '--data', data])).stdout, /ReplacedDataKept/);
+});
+
+test('a new repository does not end the hold, and keeping the state suspends all accounts', async () => {
+  await using started = new AsyncDisposableStack();
+  const [data, repository] = [join(folder, 'kept'), join(folder, 'new-repository')];
+  await initRepository(repository, 'new');
+  const start = async () =>
+    started.adopt(
+      await startProcess({ data, args: ['--backup', repository] }),
+      async (open) => void (await open.stop()),
+    );
+  await assert.rejects(start(), /was found behind its backup repository/);
+  const kept = await lockholm(['recover', '--keep', '--yes', '--data', data]);
+  assert.equal(kept.code, 0, kept.stderr);
+  await start();
+  const { SuspendedAccounts } = await callOperator(data, 'PromoteServer', { UpToDate: false });
+  assert.deepEqual(SuspendedAccounts, ['000000000000']);
 });
 
 test('if it has made changes of its own meanwhile, the accounts stay suspended', async () => {

@@ -11,7 +11,7 @@ import { completeRestore } from '../../platform/database/postgres/loader.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { joinChanges } from '../../platform/database/table.ts';
-import { pendingRestorePath } from '../../platform/files/data-files.ts';
+import { holdPath, pendingRestorePath } from '../../platform/files/data-files.ts';
 import { syncFolder } from '../../platform/files/durable-file.ts';
 import { recipientAt, recipientTable } from '../../platform/service/custodians/recipients.ts';
 import { isoTime } from '../../platform/service/operator/shapes.ts';
@@ -21,7 +21,7 @@ import type { ClusterImages } from '../../services/cloudhsm/index.ts';
 import type { VolumeClient } from '../../volume-host/client.ts';
 import { backupTable, listBackups, withPoint } from '../record.ts';
 import { settleHostedVolumes, settleVolumes } from '../volumes/restore.ts';
-import type { PendingRestore } from './pending-restore.ts';
+import { isInPlace, isOfSingleServer, type PendingRestore } from './pending-restore.ts';
 import { RESTORE_ROW, restoreTable } from './suspension.ts';
 
 export interface FinishParts extends EventParts {
@@ -63,7 +63,7 @@ export async function finishRestore(pendingRestore: PendingRestore, parts: Finis
       clusters.change,
       await beginNewLog(rows),
       await Array.fromAsync(withdrawAnnouncements(rows, time)),
-      await (pendingRestore.store === undefined
+      await (isOfSingleServer(pendingRestore)
         ? settleVolumes(rows, parts.volumeHost, started)
         : settleHostedVolumes(rows, pendingRestore, started)),
     );
@@ -83,6 +83,8 @@ export async function finishRestore(pendingRestore: PendingRestore, parts: Finis
 /** Removes the pending restore, and lets the other nodes start. The services MUST have started, and so have claimed the bucket. */
 export async function endRestore({ id }: PendingRestore, data: string, database?: Queryable): Promise<void> {
   if (database !== undefined) await completeRestore(database, id);
+  // All accounts are suspended by now.
+  await rm(holdPath(data), { force: true });
   await rm(pendingRestorePath(data));
   await syncFolder(data);
 }
@@ -112,7 +114,7 @@ async function backupRecords(
       .map((row) =>
         backupTable.update(row, withPoint({ ...row.value, status: 'Complete', completed: now }, held)),
       ),
-    pendingRestore.store === 'in-place' || known.some(({ id }) => id === pendingRestore.backup)
+    isInPlace(pendingRestore) || known.some(({ id }) => id === pendingRestore.backup)
       ? {}
       : backupTable.insert(
           pendingRestore.backup,

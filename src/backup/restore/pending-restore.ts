@@ -22,14 +22,20 @@ export interface PendingRestore {
   readonly isRecovery?: true;
   /** See `Point.seal`. */
   readonly seal?: number;
-  /** Set if the rows are in PostgreSQL. `in-place` comes from `lockholm recover`, which has the seal, and so needs no proofs. */
-  readonly store?: 'filled' | 'in-place';
+  /** `filled` and `in-place` mean that the rows are in PostgreSQL. `kept` is a single server that keeps its own data. */
+  readonly store?: 'filled' | 'in-place' | 'kept';
   /** Set if the restore has filled the folder of a new volume host: its id, and the ids of its images. */
   readonly volumeHost?: { readonly id: string; readonly images: readonly string[] };
   readonly clusters: readonly ClusterImage[];
   /** What the first start authenticates, as rows with content and MAC in hexadecimal. */
   readonly proofs: readonly (Omit<Row, 'content' | 'mac'> & Readonly<Record<'content' | 'mac', string>>)[];
 }
+
+/** Whether `lockholm recover` has marked the server's own data. Nothing was copied unchecked then, so it needs no proofs. */
+export const isInPlace = ({ store }: PendingRestore): boolean => store === 'in-place' || store === 'kept';
+
+export const isOfSingleServer = ({ store }: PendingRestore): boolean =>
+  store === undefined || store === 'kept';
 
 export const restoreProof = (row: Row): PendingRestore['proofs'][number] => ({
   ...row,
@@ -45,10 +51,7 @@ export async function readPendingRestore(data: string): Promise<PendingRestore |
   const pendingRestore = await Promise.try(() => JSON.parse(content) as PendingRestore).catch(
     () => undefined,
   );
-  if (
-    pendingRestore?.format === 2 &&
-    (pendingRestore.proofs?.length > 0 || pendingRestore.store === 'in-place')
-  )
+  if (pendingRestore?.format === 2 && (pendingRestore.proofs?.length > 0 || isInPlace(pendingRestore)))
     return pendingRestore;
   throw new BackupError(
     'damaged',

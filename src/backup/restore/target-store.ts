@@ -15,7 +15,7 @@ import { generationOf } from '../../services/s3/index.ts';
 import { BackupError } from '../errors.ts';
 import type { Point } from '../repository/point.ts';
 import type { WantedContent } from './content.ts';
-import { type PendingRestore, readPendingRestore } from './pending-restore.ts';
+import { isOfSingleServer, type PendingRestore, readPendingRestore } from './pending-restore.ts';
 
 /** Rejects with BackupError if the backup has anything that only a data folder can hold. */
 export async function requireNoLocalData(
@@ -68,7 +68,7 @@ export async function moveRows(folder: string, database: Database, { id }: Pendi
 export async function awaitsRestore(data: string, database: Database | undefined): Promise<boolean> {
   const [pendingRestore, last] = [await readPendingRestore(data), database && (await lastRestore(database))];
   if (pendingRestore === undefined) return last?.isComplete === false;
-  if (database === undefined ? pendingRestore.store === undefined : last?.id === pendingRestore.id)
+  if (database === undefined ? isOfSingleServer(pendingRestore) : last?.id === pendingRestore.id)
     return false;
   throw new BackupError(
     'target',

@@ -66,7 +66,7 @@ export async function openAuthentic<Summary>(
     throw new BackupError(
       'behind',
       `${name} was written after a rotation of the seal, by a server that has replaced this one. Restore the ` +
-        'repository into a new folder, with the new seal; to keep this state instead, give it a new repository',
+        'repository into a new folder, with the new seal; to keep this state instead, run lockholm recover --keep, and give it a new repository',
     );
   throw new BackupError('damaged', `${name} was forged, or written by another server: use a new repository`);
 }

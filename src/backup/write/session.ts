@@ -133,10 +133,9 @@ export async function readOwnHead(repository: Repository, parts: SessionParts) {
       hash: head.hash,
       number: head.summary.number,
     });
-  const keep = source.isNode ? 'run lockholm recover --keep, and ' : '';
   throw new BackupError(
     'behind',
-    `${behind} Another server has replaced it. Restore the repository; to keep this state instead, ${keep}give it a new repository`,
+    `${behind} Another server has replaced it. Restore the repository; to keep this state instead, run lockholm recover --keep, and give it a new repository`,
   );
 }
 

@@ -1,4 +1,5 @@
 /** Brings a held server to a state that its custodians can approve. Until they do, it touches nothing outside its data. */
+
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, rename, rm } from 'node:fs/promises';
@@ -7,6 +8,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
 import type { Choice, Hold } from '../../backup/recover/hold.ts';
 import { isReplacing, readyPath, recoveringPath } from '../../backup/recover/replace-data.ts';
+import { isHeld, keepHeldData } from '../../backup/recover/stored-hold.ts';
 import { bucketRepository } from '../../backup/repository/bucket.ts';
 import { canonicalJson } from '../../core/canonical-json.ts';
 import { printable } from '../../core/printable.ts';
@@ -17,7 +19,7 @@ import { openDataFolder } from '../../platform/files/data-folder.ts';
 import { replaceFileDurably, syncFolder } from '../../platform/files/durable-file.ts';
 import { firstRetained, readJournal } from '../audit/journal.ts';
 import { type BackupSettings, openCipher, openClient } from '../backup/bucket.ts';
-import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../failure.ts';
+import { EXIT_INCOMPLETE, Failure } from '../failure.ts';
 import { askServer, OperatorFailure } from '../operator-client.ts';
 import { printNotice } from '../output.ts';
 import { progressLine, readableSize } from '../progress.ts';
@@ -46,11 +48,9 @@ export async function findHoldStep(
   command: Command,
   settings: BackupSettings,
 ): Promise<Step | undefined> {
-  if (keeps && existsSync(storePath(data)))
-    throw new Failure(
-      '--keep is for nodes. To keep the state of a single server, start it with a new repository.',
-      EXIT_USAGE,
-    );
+  if (keeps && isReplacing(data))
+    throw new Failure('This server is being rolled forward. Start it, and run lockholm recover.');
+  if (keeps && existsSync(storePath(data))) return isHeld(data) ? keepSingleServer(data) : undefined;
   const hold = await askForHold(data);
   if (hold === 'silent' && keeps) return keepAtNextStart(data);
   if (typeof hold === 'string') return undefined;
@@ -65,6 +65,18 @@ export async function findHoldStep(
     isNode ? choose(data, 'forward') : restoreBeside(data, hold, forward, command, settings);
   return { finding, remedy: FORWARD, run: () => prepare().then(() => waitForServer(data)) };
 }
+
+const keepSingleServer = (data: string): Step => ({
+  finding: 'This server was found behind its backup repository.',
+  remedy: KEEP,
+  async run() {
+    await keepHeldData(data);
+    printNotice(
+      'Create a new repository with lockholm backup init, restart the server with it, and then run lockholm recover again.',
+    );
+    return false;
+  },
+});
 
 /** This is for a deliberate point-in-time recovery, which no node may be able to notice. */
 const keepAtNextStart = (data: string): Step => ({

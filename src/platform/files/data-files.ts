@@ -27,6 +27,8 @@ export const unsavedKeysPath = (data: string): string => join(data, 'unsaved-key
 export const historyPath = (data: string): string => join(data, 'history.json');
 /** Exists from `lockholm recover` until the front has acted on the operator's choice. */
 export const choicePath = (data: string): string => join(data, 'recover.json');
+/** Exists from the time when a single server is found behind its repository until it is restored. */
+export const holdPath = (data: string): string => join(data, 'held');
 /** The data that `lockholm recover` has replaced on a single server. */
 export const replacedPath = (data: string): string => join(data, 'replaced');
 /** The archive of a legal order (docs/formats/order-archive.md). */

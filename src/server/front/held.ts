@@ -1,5 +1,7 @@
 /** A held front serves no client and writes nothing. It tells probes and commands why, until `lockholm recover` acts. */
+
 import { once } from 'node:events';
+import { existsSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { RolledBackError } from '../../backup/errors.ts';
 import { HELD, type Hold } from '../../backup/recover/hold.ts';
@@ -7,6 +9,7 @@ import { isReplacing } from '../../backup/recover/replace-data.ts';
 import { quoteForShell } from '../../cli/output.ts';
 import type { Log } from '../../core/log.ts';
 import { placeOperatorSocket } from '../../operator/socket.ts';
+import { pendingRestorePath } from '../../platform/files/data-files.ts';
 import type { Settings } from '../../settings/settings.ts';
 import { answerProbes, httpServer } from '../probes.ts';
 
@@ -43,10 +46,10 @@ export function heldFront({ data, adminListen }: Settings, log: Log) {
   };
 }
 
-/** Holds a single server that is behind its repository. Resolves when the data that replaces its own is ready. */
+/** Holds a single server that is behind its repository. Resolves when the data that replaces its own is ready, or its own is kept. */
 export async function holdSingleServer(error: RolledBackError, settings: Settings, log: Log): Promise<void> {
   await using held = heldFront(settings, log);
   const forward = { repository: settings.backup ?? '', point: error.newestPoint.hash };
   await held.show({ reason: error.message, isNode: false, forward, hasBucket: settings.objects !== null });
-  while (!isReplacing(settings.data)) await delay(POLL_MS);
+  while (!isReplacing(settings.data) && !existsSync(pendingRestorePath(settings.data))) await delay(POLL_MS);
 }

@@ -2,7 +2,7 @@
 
 import { readFile } from 'node:fs/promises';
 import { backupTable } from '../../backup/record.ts';
-import { readPendingRestore, verifyRestored } from '../../backup/restore/pending-restore.ts';
+import { isInPlace, readPendingRestore, verifyRestored } from '../../backup/restore/pending-restore.ts';
 import { convertSnapshots } from '../../convert/earlier-snapshots.ts';
 import type { Log } from '../../core/log.ts';
 import { checkRowsAtStart, followJournal } from '../../log/check-rows.ts';
@@ -55,7 +55,7 @@ export async function unseal(
   rows.watch({ name: domainRow.table }, () => domain.refresh());
   if (postgres !== undefined) sealFence.generation = domain.inForce.sealGeneration;
   if (restore !== undefined) await verifyRestored(restore, authenticator);
-  const isRestored = restore !== undefined && restore.store !== 'in-place';
+  const isRestored = restore !== undefined && !isInPlace(restore);
   await importSegmentFiles({ ...opening, ...storage, postgres, rows, authenticator, isRestored });
   closing.defer(() => audit.finish());
   const recovery = await audit.begin(authenticator, (unchecked) =>
