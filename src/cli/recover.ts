@@ -5,15 +5,13 @@ import { type RequestOptions, withRequestOptions } from './custodians/request.ts
 import { Failure } from './failure.ts';
 import { print, printJson, printNotice } from './output.ts';
 import { findHoldStep } from './recover/holds.ts';
-import { findSteps, type Step } from './recover/steps.ts';
+import { type Decisions, findSteps, type Step } from './recover/steps.ts';
 
-interface Options extends RequestOptions {
+interface Options extends RequestOptions, Decisions {
   readonly data: string;
   readonly json?: boolean;
   readonly yes?: boolean;
   readonly keep?: boolean;
-  readonly newLog?: boolean;
-  readonly rows?: string;
 }
 
 export function registerRecover(program: Command, settings: BackupSettings): void {
@@ -23,13 +21,14 @@ export function registerRecover(program: Command, settings: BackupSettings): voi
     .option('--yes', 'do what is shown; without this, it is only shown')
     .option('--rows <digest>', 'the refused rows to accept, as lockholm rows check names them')
     .option('--keep', 'keep the database as it is, and accept that later changes are lost')
+    .option('--claim-bucket', 'become the owner of a disputed bucket, because no other copy will run again')
     .option('--new-log', 'accept the journal as it is, although the server finds nothing wrong with it');
   withRequestOptions(command)
     .option('--data <folder>', 'data folder of the server (LOCKHOLM_DATA; default: ./data)')
     .option('--json', 'print JSON');
   addSealOptions(addBucketOptions(command, settings), settings).action(
     async (options: Options, self: Command) => {
-      const { data, json, yes, keep = false, newLog = false } = options;
+      const { data, json, yes, keep = false } = options;
       const shown: Step[] = [];
       const show = (step: Step): void => {
         shown.push(step);
@@ -42,7 +41,7 @@ export function registerRecover(program: Command, settings: BackupSettings): voi
         if (!yes) throw stop();
         if (!(await hold.run(options))) return;
       }
-      const steps = await findSteps(data, newLog, options.rows);
+      const steps = await findSteps(data, options);
       for (const step of steps) show(step);
       if (steps.length > 0 && !yes && options.request === undefined) throw stop();
       if (hold !== undefined && options.request === undefined && steps.some((step) => !step.isAnnounced))

@@ -59,7 +59,7 @@ export const objectRows: readonly SettingRow[] = [
     description: 'how long deleted content from before the last start stays in the bucket of --objects',
     default: '30',
     parse: integer(1, 3_650),
-    needsApproval: false,
+    needsApproval: true,
     isShared: false,
   }),
 ];

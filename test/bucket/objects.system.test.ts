@@ -260,7 +260,10 @@ test('the lease of a copy stops all deletions until the operator chooses this se
   await upstream.put(MARKER_KEY, encodeMarker({ ...marker, lease: 'of-a-copy' }));
   server = await start();
   await waitFor('the dispute', async () => (await status(data)).includes('ObjectBucketDisputed'));
-  assert.match((await lockholm(['recover', '--yes', '--data', data])).stdout, /Another copy of this server/);
+  assert.match(
+    (await lockholm(['recover', '--yes', '--claim-bucket', '--data', data])).stdout,
+    /Another copy of this server/,
+  );
   assert.notEqual((await readMarker(upstream))?.lease, 'disputed');
 });
 

@@ -75,6 +75,7 @@ test('one operator is refused every covered operation', async () => {
     DeleteBackup: { BackupId: randomUUID() },
     AcknowledgeClock: {},
     AcceptRows: { Digest: 'any' },
+    ClaimStorage: {},
     ApproveSettings: {},
     PutRules: { Rules: '{}', First: false },
   };

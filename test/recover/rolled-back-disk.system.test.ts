@@ -49,7 +49,7 @@ test('it is held, and one command rolls it forward', async () => {
   await cp(repository, join(folder, 'earlier-repository'), { recursive: true });
   const files = await filesIn(repository);
   await (await startHeld(data, args)).stop();
-  await cp(data, join(folder, 'kept'), { recursive: true });
+  await cp(data, join(folder, 'kept'), { recursive: true, filter: (path) => !path.endsWith('.sock') });
   // This start finds the stored hold.
   const held = started.adopt(await startHeld(data, args), (open) => open.stop());
   assert.deepEqual(await filesIn(repository), files);

@@ -12,6 +12,7 @@ export const APPROVED_OPERATIONS: ReadonlyMap<string, CoveredAction> = new Map([
   ['AnnounceRootRecipient', 'credentials'],
   ['ApproveSettings', 'settings'],
   ['BeginNewLog', 'restore'],
+  ['ClaimStorage', 'restore'],
   ['CreateAccessKey', 'credentials'],
   ['CreateAccount', 'accounts'],
   ['DelayOrderNotice', 'disclose'],
@@ -48,9 +49,9 @@ export function isExempt({ envelope, body }: ParsedEvent): boolean {
   const input = body?.requestParameters;
   if (envelope.name === 'UpdateAccessKey') return input?.status !== 'Active';
   if (envelope.name === 'ResumeAccount') return input?.dryRun === true;
-  // A repeated promotion only completes the first, and no account gets a copy of it.
+  // A repeated promotion only completes the first, and a claim needed no approval at commit 3af76ff0. No account has a copy of either.
   return (
-    envelope.name === 'PromoteServer' &&
+    ['PromoteServer', 'ClaimStorage'].includes(envelope.name) &&
     envelope.account === OPERATOR_ACCOUNT &&
     envelope.shared === undefined
   );

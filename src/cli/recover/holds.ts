@@ -19,7 +19,7 @@ import { openDataFolder } from '../../platform/files/data-folder.ts';
 import { replaceFileDurably, syncFolder } from '../../platform/files/durable-file.ts';
 import { firstRetained, readJournal } from '../audit/journal.ts';
 import { type BackupSettings, openCipher, openClient } from '../backup/bucket.ts';
-import { EXIT_INCOMPLETE, Failure } from '../failure.ts';
+import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../failure.ts';
 import { askServer, OperatorFailure } from '../operator-client.ts';
 import { printNotice } from '../output.ts';
 import { progressLine, readableSize } from '../progress.ts';
@@ -50,7 +50,9 @@ export async function findHoldStep(
 ): Promise<Step | undefined> {
   if (keeps && isReplacing(data))
     throw new Failure('This server is being rolled forward. Start it, and run lockholm recover.');
-  if (keeps && existsSync(storePath(data))) return isHeld(data) ? keepSingleServer(data) : undefined;
+  if (keeps && isHeld(data)) return keepSingleServer(data);
+  if (keeps && existsSync(storePath(data)))
+    throw new Failure('This server is not held. Run lockholm recover without --keep.', EXIT_USAGE);
   const hold = await askForHold(data);
   if (hold === 'silent' && keeps) return keepAtNextStart(data);
   if (typeof hold === 'string') return undefined;

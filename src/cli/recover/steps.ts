@@ -1,4 +1,4 @@
-/** The steps of `lockholm recover` on a running server. Each that changes keys, rights or the log needs the custodians. */
+/** The steps of `lockholm recover` on a running server. Each needs the custodians. */
 import { type RequestOptions, writeRequest } from '../custodians/request.ts';
 import { Failure } from '../failure.ts';
 import { callOperator, OperatorFailure } from '../operator-client.ts';
@@ -16,30 +16,31 @@ export interface Step {
 
 const LOG_PROBLEMS: readonly string[] = ['CheckpointFailing', 'WitnessDisagrees', 'TilesLost'];
 
-/**
- * Returns the steps that are due, in order. With `wantsNewLog` that includes a new log. `inspected` is the
- * digest of the refused rows that the operator has looked at.
- */
-export async function findSteps(
-  data: string,
-  wantsNewLog: boolean,
-  inspected?: string,
-): Promise<readonly Step[]> {
+/** The decisions that `--yes` alone does not make. */
+export interface Decisions {
+  readonly newLog?: boolean;
+  /** The digest of the refused rows that the operator has looked at. */
+  readonly rows?: string;
+  readonly claimBucket?: boolean;
+}
+
+/** Returns the steps that are due, in order. */
+export async function findSteps(data: string, decided: Decisions): Promise<readonly Step[]> {
   const rows = await callOperator(data, 'CheckRows', {});
-  const accept = rows.Count > 0 || rows.Incomplete ? [acceptRows(data, rows, inspected)] : [];
+  const accept = rows.Count > 0 || rows.Incomplete ? [acceptRows(data, rows, decided.rows)] : [];
   const all = await findProblems(data);
   const problems = all
     .filter(({ Kind }) => LOG_PROBLEMS.includes(Kind))
     .map(({ Summary, Detail }) => `${Summary} (${Detail})`);
   const dispute = all.find(({ Kind }) => Kind === 'ObjectBucketDisputed');
-  const newLog = problems.length > 0 || wantsNewLog ? [beginNewLog(data, problems)] : [];
+  const newLog = problems.length > 0 || decided.newLog ? [beginNewLog(data, problems)] : [];
   const { Pending } = await callOperator(data, 'DescribeRecovery', {});
   // An acceptance may need cosignatures, and so a new log first. But the log's id is a row of the table `setting`.
   const isIdRefused = rows.Rows.some(({ Table }) => Table === 'setting');
   return [
     ...(isIdRefused ? [...accept, ...newLog] : [...newLog, ...accept]),
     ...(Pending ? [promote(data, Pending)] : []),
-    ...(dispute ? [claimBucket(data, dispute.Detail)] : []),
+    ...(dispute ? [claimBucket(data, dispute.Detail, decided)] : []),
   ];
 }
 
@@ -51,15 +52,19 @@ async function findProblems(data: string) {
   return (await callOperator(data, 'GetStatus', {})).Problems;
 }
 
-const claimBucket = (data: string, url: string): Step => ({
+const claimBucket = (data: string, url: string, decided: Decisions): Step => ({
   finding: `Another copy of this server has used ${url}, or its marker is gone. Nothing is deleted there.`,
   remedy:
-    'This makes this server the owner. Other copies may then lose their objects, so stop them for good first.',
-  async run({ request }) {
-    if (request !== undefined)
-      printNotice('The bucket needs no approval: repeat this command with --yes alone.');
-    else await callOperator(data, 'ClaimStorage', {});
-    return request === undefined;
+    'This makes this server the owner. Other copies may then lose their objects, so stop them for good first. It needs --claim-bucket.',
+  async run(options) {
+    // The dispute may have begun since the operator looked.
+    if (!decided.claimBucket)
+      throw new Failure(
+        'The bucket was not claimed. If no other copy will ever run again, add --claim-bucket.',
+      );
+    if (await writeRequest(data, 'ClaimStorage', {}, options)) return false;
+    await callOperator(data, 'ClaimStorage', {});
+    return true;
   },
 });
 

@@ -10,7 +10,8 @@ export const coveredActions = {
   accounts: 'create accounts',
   credentials: "create or reactivate access keys, and replace an account's age recipient",
   'policy-reset': 'reset the policy of a key that its account can no longer manage',
-  restore: 'promote a restored server, resume its accounts, and accept rows that were put back',
+  restore:
+    'promote a restored server, resume its accounts, accept rows that were put back, and claim a disputed bucket',
   'erase-backups': 'prune or delete backups',
   clock: 'confirm the clock, so that held deletions run',
   settings: 'change the settings that decide access or retention',

@@ -71,7 +71,7 @@ export const declarations = {
   BeginNewLog: { reveals: 'server', writes: 'safeguards', action: 'restore' },
   CancelHandOver: { reveals: 'nothing', writes: 'server' },
   CheckRows: { reveals: 'inventory', writes: 'nothing' },
-  ClaimStorage: { reveals: 'server', writes: 'server' },
+  ClaimStorage: { reveals: 'server', writes: 'safeguards', action: 'restore' },
   CompareEncryption: { reveals: 'inventory', writes: 'nothing' },
   CreateAccessKey: { reveals: 'credential', writes: 'access', action: 'credentials' },
   CreateAccount: { reveals: 'credential', writes: 'access', action: 'accounts' },

@@ -11,10 +11,22 @@ export const claimStorage = (upkeep: BucketUpkeep | undefined) =>
     input: structure({}),
     output: structure({}),
     readOnly: false,
+    approval: {
+      describe: () => ({
+        effects: [
+          'Make this server the owner of the bucket that holds its objects, so that it deletes unused content again.',
+          'Any other copy of this server may then lose objects.',
+        ],
+        accounts: 'all',
+        boundTo: [],
+      }),
+    },
     audit: [],
-    async run() {
+    async run(_, call) {
       if (upkeep === undefined)
         throw new ServiceError('NotFoundException', 'This server keeps its objects in its data folder.');
+      // The approval is spent first, because the change of the marker cannot be undone.
+      await call.commit({});
       await upkeep.takeOver().catch((error: unknown) => {
         throw error instanceof BucketError ? new ServiceError('ConflictException', error.message) : error;
       });

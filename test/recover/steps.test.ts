@@ -1,0 +1,60 @@
+/** Runs `lockholm recover` against a socket with prepared answers, and records the operations that it calls. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { createServer } from 'node:http';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { HELD } from '../../src/backup/recover/hold.ts';
+import { registerRecover } from '../../src/cli/recover.ts';
+import { placeOperatorSocket } from '../../src/operator/socket.ts';
+import { choicePath } from '../../src/platform/files/data-files.ts';
+import { inThisProcess } from '../support/command-line.ts';
+
+const hold = { reason: 'It is behind.', isNode: true, forward: { repository: 'repo', point: 'ff' } };
+
+async function recover(state: 'held' | 'serving', problems: readonly string[], ...flags: string[]) {
+  await using closing = new AsyncDisposableStack();
+  const data = await mkdtemp(join(tmpdir(), 'lockholm-steps-'));
+  closing.defer(() => rm(data, { recursive: true }));
+  const answers: Record<string, object> = {
+    CheckRows: { Count: 0, Incomplete: false, Digest: '', Rows: [] },
+    CreateCheckpoint: {},
+    GetStatus: { Problems: problems.map((Kind) => ({ Kind, Summary: Kind, Detail: '' })) },
+    DescribeRecovery: state === 'held' ? { Pending: { RestoredTo: 'noon', UpToDate: true } } : {},
+  };
+  const changes: string[] = [];
+  const server = createServer(({ url = '' }, response) => {
+    const name = url.split('/').at(-1) ?? '';
+    if (!(name in answers)) changes.push(name);
+    if (state === 'held' && !existsSync(choicePath(data)))
+      response.writeHead(503).end(JSON.stringify({ code: HELD, message: 'held', hold }));
+    else response.end(JSON.stringify(answers[name] ?? { SuspendedAccounts: [] }));
+  });
+  closing.defer(() => server.close().closeAllConnections());
+  closing.defer(await placeOperatorSocket(data, (path) => once(server.listen({ path }), 'listening')));
+  const args = ['recover', '--yes', '--data', data, ...flags];
+  const { stderr } = await inThisProcess(
+    (program) => registerRecover(program, { flags: [] } as never),
+    args,
+    {},
+  );
+  return { stderr, changes };
+}
+
+test('after a hold, --yes runs the promotion that was announced, and no other step', async () => {
+  assert.deepEqual((await recover('held', [])).changes, ['PromoteServer']);
+  const { stderr, changes } = await recover('held', ['CheckpointFailing']);
+  assert.match(stderr, /more needs your decision/);
+  assert.deepEqual(changes, []);
+});
+
+test('--yes alone does not claim a disputed bucket', async () => {
+  const dispute = ['ObjectBucketDisputed'];
+  const { stderr, changes } = await recover('serving', dispute);
+  assert.match(stderr, /add --claim-bucket/);
+  assert.deepEqual(changes, []);
+  assert.deepEqual((await recover('serving', dispute, '--claim-bucket')).changes, ['ClaimStorage']);
+});
