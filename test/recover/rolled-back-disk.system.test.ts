@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { readyPath, recoveringPath, replaceData } from '../../src/backup/recover/replace-data.ts';
 import { initRepository } from '../../src/backup/repository/folder.ts';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callOperator, callUnchecked } from '../../src/cli/operator-client.ts';
 import { Client } from '../../tools/cluster/client.ts';
 import { filesIn } from '../backup/site.ts';
 import { lockholm } from '../support/command-line.ts';
@@ -60,6 +60,10 @@ test('it is held, and one command rolls it forward', async () => {
   await ledger.assertKept(kms);
   assert.equal(await (await s3.getObject(object)).Body?.transformToString(), 'content');
   assert.match((await lockholm(['status', '--data', data])).stdout, /ReplacedDataKept/);
+  const report = async () => (await callUnchecked<{ Report: string }>(data, 'ReportCustody', {})).Report;
+  assert.match(await report(), /"inBackups":[^:]*"replaced"/);
+  rmSync(join(data, 'replaced'), { recursive: true });
+  assert.doesNotMatch(await report(), /"replaced"/);
 });
 
 test('a new repository does not end the hold, and keeping the state suspends all accounts', async () => {

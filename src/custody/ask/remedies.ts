@@ -4,7 +4,7 @@ import { quoteForShell } from '../../core/printable.ts';
 import type { Cuts, Permit } from '../collect/access-path.ts';
 import type { Collected } from '../collect/collector.ts';
 import type { KeyHistory } from '../collect/key-history.ts';
-import { COMMAND, credentialName, SECRETS_FOLDER, SESSION_KEY } from '../collect/names.ts';
+import { COMMAND, credentialName, REPLACED_DATA, SECRETS_FOLDER, SESSION_KEY } from '../collect/names.ts';
 import type { Credentials, Machine } from '../collect/sources.ts';
 import { CLEAR, type Fact, factsOfKind } from '../facts.ts';
 import { trackedSecrets } from '../inventory.ts';
@@ -186,8 +186,13 @@ const OUTLAST_HISTORY =
 /** A new backup comes first, so that the data is never without one. */
 function replaceBackups({ backups: groups }: Collected): readonly string[] {
   const all = groups.flatMap((group) => group.backups);
-  const backups = all.filter(({ kind }) => kind !== 'database');
-  const history = backups.length < all.length ? [OUTLAST_HISTORY] : [];
+  const backups = all.filter(({ id, kind }) => kind !== 'database' && id !== REPLACED_DATA);
+  const history = [
+    ...(all.some(({ kind }) => kind === 'database') ? [OUTLAST_HISTORY] : []),
+    ...(all.some(({ id }) => id === REPLACED_DATA)
+      ? ['Erase the folder "replaced" in the data folder.']
+      : []),
+  ];
   const lone = backups.filter(({ kind }) => kind !== 'repository');
   if (backups.length === 0) return history;
   return [

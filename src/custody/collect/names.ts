@@ -13,6 +13,8 @@ export const VOLUME_KEY = 'volume-key';
 /** The content of a volume or snapshot that has no key. */
 export const UNENCRYPTED = 'unencrypted-content';
 export const OBJECT_BUCKET = 'object-bucket';
+/** The id of the backup that stands for the folder `replaced`, which `lockholm recover` leaves. */
+export const REPLACED_DATA = 'replaced';
 /** PostgreSQL, with its log, replicas and backups. */
 export const DATABASE = 'database';
 export const DATA_FOLDER = 'data-folder';

@@ -1,14 +1,19 @@
 /** Supplies the custody report with facts about this server's machine and backups. */
 
+import { existsSync } from 'node:fs';
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { basename, join } from 'node:path';
 import { type BackupRecord, listBackups } from '../../backup/record.ts';
+import { RESTORE_ROW, restoreTable } from '../../backup/restore/suspension.ts';
 import { isLoopback } from '../../core/loopback.ts';
 import { processUser } from '../../core/process-user.ts';
+import { REPLACED_DATA } from '../../custody/collect/names.ts';
 import type { KnownBackup, Machine } from '../../custody/collect/sources.ts';
+import { listAccounts } from '../../platform/auth/accounts.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
+import { replacedPath } from '../../platform/files/data-files.ts';
 import {
   hasKeyInClear,
   hasKeyInClearIn,
@@ -16,7 +21,7 @@ import {
   otherSeals,
   type SealState,
 } from '../../seal/state.ts';
-import { hsmBackupTable } from '../../services/cloudhsm/index.ts';
+import { clusterTable, hsmBackupTable } from '../../services/cloudhsm/index.ts';
 import type { ServerFacts } from '../parts.ts';
 
 /** Describes the server's machine, including where the seal and the credentials file are now. */
@@ -91,19 +96,46 @@ async function accessKeysIn(path: string): Promise<readonly string[]> {
   return [...text.matchAll(/^[\t \ufeff]*aws_access_key_id\s*=\s*(\w+)/gm)].map(([, id = '']) => id);
 }
 
+/**
+ * Returns the records of the backups, and one for the data that `lockholm recover` has replaced, while that exists. Its
+ * history may differ from the server's, so it counts as having everything from before the restore.
+ */
+async function listCopies(rows: Rows, data: string): Promise<readonly BackupRecord[]> {
+  const backups = (await listBackups(rows)).map(({ value }) => value);
+  const path = replacedPath(data);
+  if (!existsSync(path)) return backups;
+  const completed = (await rows.get(restoreTable, RESTORE_ROW))?.value.started;
+  const created = (await listAccounts(rows)).reduce(
+    (first, each) => Math.min(first, each.created),
+    completed ?? 0,
+  );
+  const hsmImages: Record<string, boolean> = {};
+  // The record of the repository shows whether the seal has ever opened a cluster.
+  for await (const { value: cluster } of scanAll(rows, clusterTable, ''))
+    if (cluster.elsewhere === undefined)
+      hsmImages[cluster.id] =
+        cluster.start === 'unattended' || backups.some(({ holds }) => holds?.hsmImages?.[cluster.id]);
+  const domainKeys = [...new Set(backups.flatMap(({ holds }) => holds?.domainKeys ?? []))];
+  const times = { created, ...(completed !== undefined && { completed }) };
+  return [
+    ...backups,
+    { id: REPLACED_DATA, path, status: 'Complete', ...times, holds: { domainKeys, hsmImages } },
+  ];
+}
+
 /** Returns every backup that holds or held anything, including deleted ones, with its current location. */
 export async function knownBackups(rows: Rows, data: string): Promise<readonly KnownBackup[]> {
-  const [dataDisk, all] = await Promise.all([diskOf(data), listBackups(rows)]);
+  const [dataDisk, all] = await Promise.all([diskOf(data), listCopies(rows, data)]);
   return Promise.all(
-    all.flatMap(({ value }) => (value.holds === undefined ? [] : [toKnownBackup(value, dataDisk)])),
+    all.flatMap((value) => (value.holds === undefined ? [] : [toKnownBackup(value, dataDisk)])),
   );
 }
 
 /** Returns the ids of the HSM backups that are contained in an existing server backup. */
-export async function copiedHsmBackups(rows: Rows): Promise<ReadonlySet<string>> {
-  const existing = (await listBackups(rows))
-    .map(({ value }) => value)
-    .filter(({ holds, deleted, provider }) => holds && (!deleted || provider !== undefined));
+export async function copiedHsmBackups(rows: Rows, data: string): Promise<ReadonlySet<string>> {
+  const existing = (await listCopies(rows, data)).filter(
+    ({ holds, deleted, provider }) => holds && (!deleted || provider !== undefined),
+  );
   const copied = new Set<string>();
   for await (const {
     value: { id, created, deletion = Infinity, elsewhere },

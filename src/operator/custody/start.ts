@@ -73,7 +73,7 @@ async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<Fron
     rows,
     now,
     machine,
-    copied: () => copiedHsmBackups(rows),
+    copied: () => copiedHsmBackups(rows, data),
     serverBackups: () => knownBackups(rows, data),
     otherMachine: settings.hsmHost?.host,
     moreMachines: settings.hsmHosts.map(({ address }) => address.host),
