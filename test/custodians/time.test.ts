@@ -4,7 +4,7 @@ import { callUnchecked } from '../../src/cli/operator-client.ts';
 import { DAY_MS } from '../../src/core/clock.ts';
 import { putRules } from '../../src/operator/custodians/operations/put-rules.ts';
 import { isReviewOverdue, listActions } from '../../src/platform/service/custodians/actions.ts';
-import { unlistedOperation } from '../../src/platform/service/operator/operation.ts';
+import { type OperatorOperation, unlistedOperation } from '../../src/platform/service/operator/operation.ts';
 import { structure } from '../../src/platform/service/operator/shapes.ts';
 import {
   approvedRequest,
@@ -19,6 +19,15 @@ import { newOwner } from './tenant.ts';
 
 let effect = 'Reset key a.';
 let meanwhile = async (): Promise<unknown> => undefined;
+function interrupt(): Promise<unknown> {
+  const once = meanwhile;
+  meanwhile = async () => undefined;
+  return once();
+}
+const interruptible = (operation: OperatorOperation): OperatorOperation => ({
+  ...operation,
+  run: (...args) => interrupt().then(() => operation.run(...args)),
+});
 /** A covered operation that a test can describe, and interrupt as a concurrent call could. */
 const probe = unlistedOperation(
   { reveals: 'nothing', writes: 'safeguards', action: 'policy-reset' },
@@ -29,9 +38,7 @@ const probe = unlistedOperation(
     readOnly: false,
     audit: [],
     async run(_, call) {
-      const once = meanwhile;
-      meanwhile = async () => undefined;
-      await once();
+      await interrupt();
       await call.commit({});
       return {};
     },
@@ -56,7 +63,9 @@ const operator = await startOperator({
   more: (parts) => [
     probe,
     careless,
-    putRules({ ...parts, isDev: false, givenSettings: () => ({}), adoptRules: async () => undefined }),
+    interruptible(
+      putRules({ ...parts, isDev: false, givenSettings: () => ({}), adoptRules: async () => undefined }),
+    ),
   ],
 });
 after(() => operator.stop());
@@ -121,6 +130,16 @@ test('a request stays void when the rules, or what it describes, change back', a
   effect = described;
   await assert.rejects(runFile(data, request), /what the approvers read/);
   await runApproved(data, 'Probe', {});
+});
+
+test('an account that is created while the rules change gets that change in its log', async () => {
+  const account = { AccountId: '222233334444', Recipient: (await newOwner()).recipient };
+  meanwhile = () => runApproved(data, 'CreateAccount', account);
+  await runApproved(data, 'PutRules', { Rules: JSON.stringify(testRules), First: false });
+  const own = (await operator.journalled()).filter((entry) =>
+    entry.includes(`"account":"${account.AccountId}"`),
+  );
+  assert.equal(own.filter((entry) => entry.includes('"name":"PutRules"')).length, 1);
 });
 
 test('an unused request does not activate an access key that was deactivated after it', async () => {

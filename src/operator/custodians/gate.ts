@@ -136,13 +136,15 @@ async function runApproved(
   // New rules need their own witnesses, so that a lost witness can be replaced and a wrong one is never put in force.
   const rules = (await covered.coverage.newRules?.(input)) ?? assertDefined(stored, 'rules').value.rules;
   if (!covered.coverage.isUnwitnessed) await covered.tree.beforeAction(statement.id, rules);
-  await copyEventTo(approved.accounts, call, covered.rows);
+  const noNewAccount = await copyEventTo(approved.accounts, call, covered.rows);
+  // An account whose log lacks a change of the rules would fail its check at the next approval.
+  const conditions = joinChanges(expectRules(stored), covered.coverage.newRules ? noNewAccount : {});
   let isSpent = false;
   const commit = async (change: RowsChange): Promise<void> => {
     // The operation has read its rows again since the check, and a concurrent call may have changed them.
     if (!isDescribedBy(statement, await covered.coverage.describe(input), stored)) throw effectsChanged();
     call.record.additionalEventData = { ...call.record.additionalEventData, approval };
-    await call.commit(joinChanges(change, actionTable.insert(statement.id, approved), expectRules(stored)));
+    await call.commit(joinChanges(change, actionTable.insert(statement.id, approved), conditions));
     isSpent = true;
   };
   const approvedCall = { ...call, approved, commit };

@@ -1,13 +1,25 @@
-import { listAccounts } from '../../auth/accounts.ts';
-import type { Rows } from '../../database/rows-contract.ts';
+import { accountTable, listAccounts } from '../../auth/accounts.ts';
+import type { Rows, RowsChange } from '../../database/rows-contract.ts';
+import { joinChanges } from '../../database/table.ts';
 import type { OperatorCall } from '../operator/operation.ts';
 import type { ApprovedAction } from './actions.ts';
 
-/** Gives the accounts a copy of the call's event, if the call succeeds. */
+/**
+ * Gives the accounts a copy of the call's event, if the call succeeds. For `all`, it returns conditions that make a commit
+ * conflict if an account was created meanwhile, and so would get no copy.
+ */
 export async function copyEventTo(
   accounts: ApprovedAction['accounts'],
   { record }: OperatorCall,
   rows: Rows,
-): Promise<void> {
-  record.owners = accounts === 'all' ? (await listAccounts(rows)).map(({ id }) => id) : [...accounts];
+): Promise<RowsChange> {
+  const owners = accounts === 'all' ? (await listAccounts(rows)).map(({ id }) => id) : [...accounts];
+  record.owners = owners;
+  if (accounts !== 'all') return {};
+  // The ids are sorted, so these are the ranges before, between and after them.
+  return joinChanges(
+    [...owners, undefined].map((before, i) =>
+      accountTable.expectEmpty({ prefix: '', after: owners[i - 1], before }),
+    ),
+  );
 }
