@@ -274,3 +274,12 @@ test('the log of another access key is refused, although it has the nonce', asyn
   const records = await Array.fromAsync(plain().evidence());
   await fails(checkRecords(records, { accessKeyId: 'AKIAOTHER' }), /stale/);
 });
+
+test('a proxy cannot hide that the server refuses rows, and the next check asks again', async () => {
+  const log = plain();
+  log.call = (name, requestParameters) =>
+    log.write(name, { hasRefusedRows: true }, { requestParameters }, { type: 'AwsApiCall' });
+  assert.equal((await log.check()).hasRefusedRows, true);
+  log.call = ForgedLog.prototype.call;
+  assert.equal((await log.check()).hasRefusedRows, false);
+});

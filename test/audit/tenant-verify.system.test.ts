@@ -1,4 +1,5 @@
 /** A tenant verifies its log, and a hostile server changes what it answers. The tests run in order. */
+
 import assert from 'node:assert/strict';
 import { cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -6,7 +7,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { ApiClient } from '../../src/cli/api-client.ts';
-import { checkLog } from '../../src/cli/audit/tenant/check.ts';
+import { checkLog, UnacceptedLoss } from '../../src/cli/audit/tenant/check.ts';
 import { fetchEvidence } from '../../src/cli/audit/tenant/fetch.ts';
 import type { Saved } from '../../src/cli/audit/tenant/saved.ts';
 import { callUnchecked } from '../../src/cli/operator-client.ts';
@@ -236,7 +237,10 @@ test(
 
     const before = (await check()).saved;
     await runApproved(server.data, 'BeginNewLog', {});
-    await assert.rejects(check(before), /began the new log .*--accept-loss/);
+    await assert.rejects(
+      check(before),
+      (error) => error instanceof UnacceptedLoss && /began the new log/.test(error.message),
+    );
     const accepted = await check(before, true);
     assert.equal((await check(accepted.saved)).extended, accepted.size);
 

@@ -221,8 +221,11 @@ test('a restore begins a new log, and approved actions wait for its witness', as
 test('after a restore, the tenant learns whether entries that it saw are lost, and how to continue', async () => {
   await runApproved(server.data, 'ResumeAccount', { AccountId: '000000000000' });
   for (const [state, loss] of [
-    ['tenant', /after a restore. It has all that your last check saw.*ask the operator.*--accept-loss/],
-    ['tenant-later', /after a restore. It lacks entries that your last check saw.*--accept-loss/],
+    [
+      'tenant',
+      /needs your decision.*after a restore. It has all that your last check saw.*Ask the operator.*--accept-loss/s,
+    ],
+    ['tenant-later', /after a restore. It lacks entries that your last check saw.*--accept-loss/s],
   ] as const) {
     await assertExit(tenantVerify(server, state), 3, loss);
     await assertExit(

@@ -15,9 +15,12 @@ const reading = { on: noResource, accepts: 'all', readOnly: true } as const;
 export const getCheckpoint = operation('GetCheckpoint', {
   ...reading,
   audit: ['Nonce', 'Fresh'],
-  async run({ Fresh }, { account }, _, { tree, journal, hasRefusedRows }) {
+  async run({ Fresh, Nonce }, { account, record }, _, { tree, journal, hasRefusedRows }) {
     const checkpoint = await (Fresh ? publishLater(tree) : tree.confirmed()).catch(refuseDamaged);
     await journal.catchUp();
+    const isRefusing = (Fresh || Nonce !== undefined) && (await hasRefusedRows(account));
+    // A proxy can change the answer, but a check proves the event that has its nonce.
+    if (isRefusing) record.additionalEventData = { ...record.additionalEventData, hasRefusedRows: true };
     return {
       Account: account,
       Note: checkpoint.note,
@@ -34,7 +37,7 @@ export const getCheckpoint = operation('GetCheckpoint', {
         Disagrees: witness.disagrees === true,
       })),
       Earlier: checkpoint.earlier,
-      ...(Fresh && (await hasRefusedRows(account)) && { HasRefusedRows: true }),
+      ...(Fresh && isRefusing && { HasRefusedRows: true }),
     };
   },
 });

@@ -61,6 +61,8 @@ export class DigestChain {
   readonly gaps: { readonly from: string; readonly to: string }[] = [];
   /** Whether the entries include the call with the evidence's nonce. */
   isFresh = false;
+  /** Whether that call found rows of the account that the server refuses. */
+  hasRefusedRows = false;
   /** The length of the shortest prefix of the journal whose removal would explain what the evidence lacks, or 0. */
   missingBefore = 0;
   /** Whether the chain includes the saved digest. */
@@ -124,7 +126,10 @@ export class DigestChain {
     if (body === undefined) tally.withoutBody += 1;
     const nonce = name === 'GetCheckpoint' ? body?.requestParameters?.nonce : undefined;
     if (nonce !== undefined) tally.until = time;
-    if (nonce === this.#head.Nonce && this.#isOwnCall(body)) this.isFresh = true;
+    if (nonce === this.#head.Nonce && this.#isOwnCall(body)) {
+      this.isFresh = true;
+      this.hasRefusedRows ||= body?.additionalEventData?.hasRefusedRows === true;
+    }
     if (type !== 'LockholmEvent') return;
     if (name.includes('Order')) tally.orders += 1;
     for (const [key, event] of ROLLBACKS) if (name === event) tally[key] = time;

@@ -34,10 +34,13 @@ export interface Verified extends Readonly<Tally>, Readonly<ApprovalCheck['count
   /** Why the evidence lacks the account's older entries, if it does and has a good reason. */
   readonly earlier: 'checked' | Expiry | undefined;
   readonly acceptedLoss: string | undefined;
-  /** The server's own statement, which no proof covers. */
+  /** The server's own statement. Earlier versions made it only in the head, which no proof covers. */
   readonly hasRefusedRows: boolean;
   readonly saved: Saved;
 }
+
+/** Entries may be lost, for a reason that can be innocent. No evidence can prove that it is, so the tenant decides. */
+export class UnacceptedLoss extends TlogError {}
 
 const mismatch = (problem: string) => new TlogError('mismatch', problem);
 const decode = (proof: readonly string[]) => proof.map((hash) => Buffer.from(hash, 'base64'));
@@ -82,7 +85,7 @@ export async function checkLog(evidence: Evidence, expected: Expected): Promise<
     incomplete,
     earlier: earlier === 'unexplained' ? undefined : earlier,
     acceptedLoss: loss,
-    hasRefusedRows: head.HasRefusedRows === true,
+    hasRefusedRows: chain.hasRefusedRows || head.HasRefusedRows === true,
     saved: {
       v: 1,
       account: head.Account,
@@ -182,9 +185,7 @@ function findExpiry(
 
 function acceptLoss(loss: string | undefined, { acceptsLoss }: Expected): string | undefined {
   if (loss === undefined || acceptsLoss) return loss;
-  throw mismatch(
-    `${loss}. This can hide entries and undo revocations, so ask the operator. To continue, run this once with --accept-loss`,
-  );
+  throw new UnacceptedLoss('mismatch', loss);
 }
 
 /** Returns the inclusion proof at the end of the evidence. */

@@ -13,7 +13,7 @@ import { writeState } from '../../user-state.ts';
 import { approvalLine } from '../approvals.ts';
 import { EXIT_LOG_WRONG } from '../saved-checkpoint.ts';
 import { failCheck, parseTrust, type TrustOptions, UNPINNED } from '../trust.ts';
-import { checkLog, type Expected, type Verified } from './check.ts';
+import { checkLog, type Expected, UnacceptedLoss, type Verified } from './check.ts';
 import { readEvidence } from './evidence.ts';
 import { fetchEvidence } from './fetch.ts';
 import { readSaved, savedPath } from './saved.ts';
@@ -39,6 +39,14 @@ const WHAT_NOW = 'See "If the check fails" in docs/use/verify.md';
 const IF_INCOMPLETE = 'See "If the check is incomplete" in docs/use/verify.md';
 const ROWS_REFUSED =
   'Your log is right, but the server refuses rows of your account: they were put back or removed from outside.';
+const AFTER_LOSS = [
+  'A recovery from a lost disk or database begins a new log, and retention removes old entries. But both can also hide',
+  'entries, and the server cannot prove its reason. Your saved state is unchanged.',
+  '  1. Keep the evidence: a copy of your saved state, and lockholm audit export FILE',
+  '  2. Ask the operator what happened and when. After a restore or lockholm recover, ask which time the data went back to.',
+  '  3. If the answer explains it, run this once with --accept-loss. That checks the remaining log, and shows the times to compare.',
+  '  4. After a new log, repeat your recent revocations: removed access and disabled keys may work again.',
+];
 const OLDER_EXPORT = 'If the export is older than the last check, verify it without --state';
 
 /** Verifies the server of the profile, or the export in `file`. The state is saved unless the check fails. */
@@ -59,7 +67,12 @@ export async function verifyAsTenant(file: string | undefined, options: TenantVe
   const advice = file === undefined ? WHAT_NOW : saved && OLDER_EXPORT;
   const verified = await checkLog(evidence, expected)
     .finally(line.end)
-    .catch((error: unknown) => failCheck(error, advice));
+    .catch((error: unknown) => {
+      if (!(error instanceof UnacceptedLoss)) failCheck(error, advice);
+      const older = file === undefined ? [] : [`${OLDER_EXPORT}.`];
+      const lines = [`The check needs your decision: ${printable(error.message)}.`, ...older, ...AFTER_LOSS];
+      throw new Failure(lines.join('\n'), EXIT_LOG_WRONG, error);
+    });
   if (path !== undefined) await writeState(path, verified.saved);
   warn(verified);
   const { incomplete, hasRefusedRows } = verified;
