@@ -104,13 +104,14 @@ test('a restart applies neither an init file nor guarded settings, and a kill re
   const proxies = ['--trusted-proxies', '127.0.0.1'];
   await writeFile(at('devices.yaml'), 'evil: {module: /evil.so, token: t, account: 000000000000}');
   const files = ['--attestation-roots', at('roots.pem'), '--devices', at('devices.yaml')];
-  server = await start(...proxies, '--init', at('init.yaml'), ...files);
+  server = await start(...proxies, '--init', at('init.yaml'), ...files, '--objects-grace-days', '1');
   await assert.rejects(runFile(data, creation), /was run already/);
   assert.doesNotMatch(JSON.stringify(await callOperator(data, 'ListAccounts', {})), /444455556666/);
   await assert.rejects(encryptFromOffice(), { name: 'AccessDeniedException' });
   const refusal = (await eventsOf(data)).findLast(({ name }) => name === 'SettingsRefused');
   assert.deepEqual(refusal?.additionalEventData?.settings, [
     'devices',
+    'objects-grace-days',
     'attestation-roots',
     'trusted-proxies',
     'init',

@@ -124,6 +124,12 @@ async function startHost(base: Base, activation: Activation): Promise<ServiceHos
     if (joined === undefined) await restoreAuthority(settings.data, rows, authenticator);
     const domainKeys = base.domain.inForce.keys.map(({ id }) => id);
     await finishRestore(restore, { ...events, rows, clusters, volumeHost: base.volumeHost, domainKeys });
+    // A server that keeps its own data may have been handed over, and would then refuse its promotion.
+    const { record } = base.handOver;
+    if (record !== undefined && base.handOver.isPaused) {
+      await base.guard.recordTimeOff(record.began, base.clock.now());
+      await base.handOver.update(record, () => 'delete');
+    }
   }
   await base.suspension.load();
   for (const service of services) await host.use(service);
