@@ -176,7 +176,8 @@ function jobsText({ Jobs }: Status): readonly string[] {
     ? `; FAILING and retried: ${Jobs.Failing.join(', ')} (see job-failed in the log)`
     : '';
   const running = `${Jobs.Running} running${failing}`;
-  if (Jobs.Clock === 'trusted') return [running];
+  const delay = `object locks from before the server was off end ${Jobs.LockDelayHours} hours late, unless you run lockholm clock acknowledge`;
+  if (Jobs.Clock === 'trusted') return Jobs.LockDelayHours ? [running, delay] : [running];
   const waiting = Jobs.Held.length > 0 ? [`WAITING: ${Jobs.Held.join(', ')}`] : [];
   return [
     running,

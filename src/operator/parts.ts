@@ -33,7 +33,7 @@ export interface OperatorParts extends GateParts {
   readonly engines: () => readonly EngineState[];
   readonly hsms: () => Promise<HsmStatus>;
   readonly jobs: Pick<JobRunner, 'status'>;
-  readonly clockGuard: Pick<ClockGuard, 'acknowledgeClock' | 'trustedTime'>;
+  readonly clockGuard: Pick<ClockGuard, 'acknowledgeClock' | 'trustedTime' | 'unconfirmedMs'>;
 }
 
 export interface ServerFacts {

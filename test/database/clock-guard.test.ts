@@ -56,6 +56,25 @@ describe('the last known time in the store', () => {
     assert.equal(await trustedAfter(8), 8);
   });
 
+  it('ends no lock early if the clock was set ahead while the server was off, and delays no later one', async () => {
+    const at = (day: number) => START + day * DAY_MS;
+    const isLockedOn = (day: number, written: number, until: number) =>
+      isLocked(
+        { modified: at(written), lock: { retention: { mode: 'COMPLIANCE', until: at(until) } } },
+        false,
+        {
+          trustedTime: (since) => guard().trustedTime(at(day), since),
+        },
+      );
+    await trustedAfter(0, 2, 3);
+    assert.deepEqual([await isLockedOn(4, 0, 3), await isLockedOn(4, 2, 3)], [true, false]);
+    assert.deepEqual([await isLockedOn(5, 0, 3), await isLockedOn(5, 0, 4)], [false, true]);
+    await trustedAfter(11, 12, 13, 14, 15, 16, 17);
+    assert.equal(await guard().unconfirmedMs(), 7 * DAY_MS);
+    await guard().acknowledgeClock(at(17));
+    assert.equal(await isLockedOn(17, 0, 17), false);
+  });
+
   it('treats a hand-over like time in which the server was off, although the clock was read', async () => {
     assert.equal(await trustedAfter(0, 1, 2, 3), 3);
     for (const _ of ['first', 'repeated']) await guard().recordTimeOff(START, START + 3 * DAY_MS);
@@ -129,7 +148,7 @@ it('object retention does not expire while the clock is in doubt', async () => {
   await guard.check(START);
   const retention = { mode: 'GOVERNANCE', until: START + 2 * HOUR_MS } as const;
   const isLockedAt = (now: number) =>
-    isLocked({ lock: { retention } }, false, { trustedTime: () => guard.trustedTime(now) });
+    isLocked({ lock: { retention }, modified: START }, false, { trustedTime: () => guard.trustedTime(now) });
   assert.equal(await isLockedAt(START + HOUR_MS), true);
   assert.equal(await isLockedAt(START + 30 * DAY_MS), true);
   assert.equal(await isLockedAt(START + 2 * HOUR_MS), false);

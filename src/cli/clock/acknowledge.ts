@@ -19,7 +19,7 @@ export function registerAcknowledge(clock: Command): void {
     .option('--yes', 'you compared the clock with another one, and it is right');
   addServerOptions(withRequestOptions(command)).action(async ({ data, json, yes, ...options }: Options) => {
     const { Jobs } = await callOperator(data, 'GetStatus', {});
-    if (Jobs.Clock === 'trusted') {
+    if (Jobs.Clock === 'trusted' && Jobs.LockDelayHours === undefined) {
       if (json) printJson({ Clock: 'trusted' });
       else print('The clock is not in doubt: there is nothing to acknowledge.');
       return;

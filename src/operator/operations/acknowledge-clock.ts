@@ -23,7 +23,7 @@ export const acknowledgeClock = ({ clock, clockGuard, jobs }: OperatorParts) =>
     audit: [],
     async run(_, call) {
       const { clock: state, held } = jobs.status();
-      if (state === 'trusted') {
+      if (state === 'trusted' && (await clockGuard.unconfirmedMs()) === 0) {
         throw new ServiceError(
           'ClockTrustedException',
           'The clock is not in doubt, and no job waits for it.',

@@ -99,8 +99,10 @@ const output = structure(
         /** Kinds of jobs whose last run failed. */
         Failing: listOf(text),
         Message: text,
+        /** How much later older object locks end, because of time that no operator has confirmed. */
+        LockDelayHours: count,
       },
-      ['Failing', 'Message'],
+      ['Failing', 'Message', 'LockDelayHours'],
     ),
     Facts: listOf(fact),
     ...hsmStatusMembers,
@@ -177,7 +179,7 @@ export const getStatus = (parts: OperatorParts) =>
         ...(checkpoint && { Checkpoint: describeCheckpoint(checkpoint, doubt) }),
         Accounts: accounts.length,
         Backup: await parts.backup(),
-        Jobs: jobs(parts.jobs.status()),
+        Jobs: jobs(parts.jobs.status(), await parts.clockGuard.unconfirmedMs()),
         Facts: server.facts().map(declared),
         ...hsms,
       };
@@ -217,12 +219,16 @@ function describeDatabase({ name, space }: NonNullable<ServerFacts['database']>)
   return { Url: name, ...(Number.isFinite(total) && { Space: { Bytes: total, FreeBytes: bytes } }) };
 }
 
-const jobs = ({ running, clock, held, failing, message }: JobStatus): Status['Jobs'] => ({
+const jobs = (
+  { running, clock, held, failing, message }: JobStatus,
+  lockDelayMs: number,
+): Status['Jobs'] => ({
   Running: running,
   Clock: clock,
   Held: held,
   ...(failing === undefined ? {} : { Failing: failing }),
   ...(message === undefined ? {} : { Message: message }),
+  ...(lockDelayMs > 0 && { LockDelayHours: Math.ceil(lockDelayMs / 3_600_000) }),
 });
 
 const declared = ({ fact: name, about, declaredBy, declaredAt }: Declared): Status['Facts'][number] => ({

@@ -3,7 +3,7 @@
  * two readings is a jump. A server that was off for a weekend looks the same, so the guard must end without an operator.
  *
  * After a jump, destruction pauses for as long as the jump was, and for seven days at most. A jump of up to seven days
- * that a start finds is then forgotten. A longer one, or one that a running process has seen, is no weekend. Object locks
+ * that a start finds then only delays the object locks from before it. A longer one, or one that a running process has seen, is no weekend. Object locks
  * and the retention of the journal and of backups then wait for an operator, because a clock that is ahead would end them
  * early. Jumps add up, and setting the clock back ends the doubt. It is stored in a row, so it survives a restart.
  *
@@ -28,7 +28,16 @@ export interface ClockDoubt {
   readonly wasRunning?: true;
 }
 
+/** The jumps whose doubt has ended without an operator. The clock may still be ahead by that much. */
+interface Unconfirmed {
+  /** The clock reading after the latest. */
+  readonly seen: number;
+  /** Their sum in milliseconds. It is capped, or a server that is off each weekend would prolong locks by years. */
+  readonly ahead: number;
+}
+
 interface GuardRow {
+  readonly unconfirmed?: Unconfirmed;
   readonly doubt: ClockDoubt | null;
   /** The last reading, updated hourly; 0 if there is none. */
   readonly known: number;
@@ -49,12 +58,15 @@ export const pausedUntil = (doubt: ClockDoubt): number => doubt.seen + Math.min(
 export const needsOperator = (doubt: ClockDoubt): boolean =>
   doubt.wasRunning ?? aheadOf(doubt) > MAX_PAUSE_MS;
 
-/** Returns what remains of a doubt at the reading `now`. `last` is the reading before it. */
-function advance(doubt: ClockDoubt, last: number, now: number): ClockDoubt | null {
-  const step = now - last;
+/** Returns what remains of the row's doubt at the reading `now`. */
+function advance(doubt: ClockDoubt, row: GuardRow, now: number): Omit<GuardRow, 'known'> {
+  const step = now - Math.max(row.known, doubt.seen);
   const next = Math.abs(step) > DAY_MS ? { ...doubt, seen: now, ahead: aheadOf(doubt) + step } : doubt;
   const isCorrected = aheadOf(next) <= DAY_MS || now - next.known <= DAY_MS;
-  return isCorrected || (now >= pausedUntil(next) && !needsOperator(next)) ? null : next;
+  if (isCorrected) return { doubt: null };
+  if (now < pausedUntil(next) || needsOperator(next)) return { doubt: next };
+  const ahead = Math.min((row.unconfirmed?.ahead ?? 0) + aheadOf(next), MAX_PAUSE_MS);
+  return { doubt: null, unconfirmed: { seen: next.seen, ahead } };
 }
 
 export interface ClockGuardOptions {
@@ -81,19 +93,24 @@ export class ClockGuard {
    * Call it often, because each trusted reading is what the next one is compared with.
    */
   async check(now: number): Promise<ClockDoubt | undefined> {
+    return (await this.#update(now)).doubt ?? undefined;
+  }
+
+  async #update(now: number): Promise<GuardRow> {
     const row = await this.#rows.get(guardTable, ROW_ID);
-    const { doubt: before = null, known: stored = 0 } = row?.value ?? {};
+    const last: GuardRow = { doubt: null, known: 0, ...row?.value };
+    const { doubt: before, known: stored } = last;
     // All nodes follow a doubt in the row alone, so that each jump is counted once.
-    const doubt = before
-      ? advance(before, Math.max(stored, before.seen), now)
-      : await this.#findJump(Math.max(this.#known, stored), now);
-    if (doubt === null) {
+    const found = before
+      ? advance(before, last, now)
+      : { doubt: await this.#findJump(Math.max(this.#known, stored), now) };
+    const next = { ...last, ...found, known: now };
+    if (next.doubt === null) {
       this.#known = now;
       this.#offset = Math.max(this.#offset ?? -Infinity, now - performance.now());
     }
-    if (doubt !== before || Math.abs(now - stored) >= STORE_EVERY_MS)
-      await this.#write(row, { doubt, known: now });
-    return doubt ?? undefined;
+    if (next.doubt !== before || Math.abs(now - stored) >= STORE_EVERY_MS) await this.#write(row, next);
+    return next;
   }
 
   /** Whether keys and objects that are due at `now`, a reading of the clock, may be destroyed. */
@@ -102,9 +119,18 @@ export class ClockGuard {
     return doubt === undefined || now >= pausedUntil(doubt);
   }
 
-  /** Returns `now`, a reading of the clock, or the last time that is known while the clock is in doubt. */
-  async trustedTime(now: number): Promise<number> {
-    return (await this.check(now))?.known ?? now;
+  /**
+   * Returns `now`, a reading of the clock, or the last time that is known while the clock is in doubt. For a period that
+   * began at `since`, before an unconfirmed jump, such jumps do not count as time that has passed.
+   */
+  async trustedTime(now: number, since = Infinity): Promise<number> {
+    const { doubt, unconfirmed } = await this.#update(now);
+    return (doubt?.known ?? now) - (unconfirmed && since < unconfirmed.seen ? unconfirmed.ahead : 0);
+  }
+
+  /** Returns the milliseconds that `trustedTime` leaves out until an operator confirms the clock. */
+  async unconfirmedMs(): Promise<number> {
+    return (await this.#rows.get(guardTable, ROW_ID))?.value.unconfirmed?.ahead ?? 0;
   }
 
   /**
@@ -127,7 +153,7 @@ export class ClockGuard {
       const before = row?.value.doubt;
       const known = Math.min(since, before?.known ?? since);
       const doubt = { known, seen: now, ahead: Math.max(now - since, before ? aheadOf(before) : 0) };
-      await this.#rows.commit(guardTable.upsert(ROW_ID, row, { doubt, known: now }));
+      await this.#rows.commit(guardTable.upsert(ROW_ID, row, { ...row?.value, doubt, known: now }));
     });
   }
 

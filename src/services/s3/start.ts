@@ -38,7 +38,7 @@ export async function startS3(platform: Platform) {
   const { data, regions, s3Domain: domain, s3CustomerKeys: customerKeys, tls, tlsCert, dev } = live.current;
   const warn = (event: string) => (error: unknown) => log.warn(event, { error });
   const folder = join(data, 'objects');
-  const trustedTime = () => guard.trustedTime(clock.now());
+  const trustedTime = (since: number) => guard.trustedTime(clock.now(), since);
   const { mayRemove, isSuspended } = platform.backup;
   const { store, upkeep, startCleanup } = await openContent(platform, folder);
   const unreclaimed = warn('the disk space of deleted objects could not be reclaimed');

@@ -114,6 +114,7 @@ export function newLock(
 }
 
 interface Locked {
+  readonly modified: number;
   readonly lock?: ObjectLock;
 }
 
@@ -122,14 +123,14 @@ interface Locked {
  * and is permitted it. Trusted time is used so that a clock jump cannot end a retention.
  */
 export async function isLocked(
-  { lock }: Locked,
+  { lock, modified }: Locked,
   bypass: boolean,
   { trustedTime }: Pick<S3, 'trustedTime'>,
 ): Promise<boolean> {
   if (lock?.hold) return true;
   const { retention } = lock ?? {};
   if (retention === undefined || (bypass && retention.mode === 'GOVERNANCE')) return false;
-  return retention.until > (await trustedTime());
+  return retention.until > (await trustedTime(modified));
 }
 
 export const lockedObject = () => accessDenied('Access Denied because object protected by object lock.');
@@ -150,13 +151,13 @@ export const BYPASS_ACTION = 's3:BypassGovernanceRetention';
  * retention can be bypassed.
  */
 export async function checkRetention(
-  { lock }: Locked,
+  { lock, modified }: Locked,
   next: Retention | undefined,
   bypass: () => Promise<boolean>,
   s3: Pick<S3, 'trustedTime'>,
 ): Promise<void> {
   const { retention: old } = lock ?? {};
-  if (old === undefined || old.until <= (await s3.trustedTime())) return;
+  if (old === undefined || old.until <= (await s3.trustedTime(modified))) return;
   if (next !== undefined && next.mode === old.mode && next.until >= old.until) return;
   if (old.mode === 'COMPLIANCE' || !(await bypass())) throw lockedObject();
 }

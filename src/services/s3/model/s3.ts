@@ -58,9 +58,9 @@ export interface S3 {
   readonly disk: Pick<DiskReserve, 'problem' | 'reserve'>;
   /**
    * Returns the time against which retentions are checked, in milliseconds since the epoch. While the clock may be
-   * wrong, this is the last trusted time (platform/jobs/clock-guard.ts).
+   * wrong, this is the last trusted time (platform/jobs/clock-guard.ts). `since` is when the version was written.
    */
-  readonly trustedTime: () => Promise<number>;
+  readonly trustedTime: (since: number) => Promise<number>;
   /** The setting `regions`. If it is empty, the server accepts requests for all Regions. */
   readonly regions: readonly Region[];
   /** The URL scheme with which clients reach the server. */
