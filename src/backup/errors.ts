@@ -43,6 +43,13 @@ export const collectDamage =
 export const changedPoints = (): BackupError =>
   new BackupError('unavailable', 'another process has changed its points');
 
+/** Another server has taken over the repository, so this one may lack revocations. */
+export class ReplacedError extends BackupError {
+  constructor(message: string) {
+    super('behind', message);
+  }
+}
+
 /** The repository has later points of this very server, so its data was put back, or is a copy. */
 export class RolledBackError extends BackupError {
   readonly newestPoint: Readonly<{ hash: string; number: number }>;

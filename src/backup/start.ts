@@ -25,7 +25,7 @@ import { backupBucket } from '../settings/backup.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { StartContext } from '../settings/start-context.ts';
 import type { VolumeClient } from '../volume-host/client.ts';
-import { BackupError, RolledBackError } from './errors.ts';
+import { BackupError, ReplacedError, RolledBackError } from './errors.ts';
 import type { NodeCommits } from './nodes/node-commits.ts';
 import { PROGRESS_ROW, progressTable } from './nodes/records.ts';
 import { SharedBackup } from './nodes/shared-backup.ts';
@@ -158,7 +158,7 @@ export async function bindBackup(front: BackupStart) {
     },
     behind(error: BackupError) {
       refusal = error;
-      if (!source.isNode) hold(error);
+      if (!source.isNode && (error instanceof RolledBackError || error instanceof ReplacedError)) hold(error);
       // The supervisor restarts the front, which is then held, or refuses to start.
       if (isStarted) process.exit(1);
     },
@@ -203,7 +203,7 @@ export async function bindBackup(front: BackupStart) {
 
   function hold(reason: BackupError): void {
     // A server that is replaced while it runs was up to date until now.
-    const wasCurrent = isStarted && !(reason instanceof RolledBackError);
+    const wasCurrent = isStarted && reason instanceof ReplacedError;
     try {
       storeHold(data, wasCurrent ? clock.now() : audit.lastTimeFound);
     } catch (error) {

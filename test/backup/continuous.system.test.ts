@@ -1,8 +1,10 @@
 /** The tests share one server and its repository, and run in order. */
+
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { cp, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { after, test } from 'node:test';
+import { isHeld } from '../../src/backup/recover/stored-hold.ts';
 import { folderRepository, initRepository } from '../../src/backup/repository/folder.ts';
 import { verifyRepository } from '../../src/backup/verify.ts';
 import { credentialsIn, succeeded } from '../support/any-service.ts';
@@ -104,6 +106,7 @@ test('a drill changes no byte of the repository, and its promotion stops the old
     site.start('data').then((old) => old.stop()),
     /behind its backup repository/,
   );
+  assert.ok(isHeld(path('data')));
 });
 
 test('after going back in time, old credentials and anonymous calls are refused until the account is resumed', async () => {

@@ -8,7 +8,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { canonicalJson } from '../../core/canonical-json.ts';
 import type { Row, StoreCut } from '../../platform/database/contract.ts';
 import { getRotationRecord, provesRotation } from '../../seal/rotation-record.ts';
-import { BackupError, damagedFile } from '../errors.ts';
+import { BackupError, damagedFile, ReplacedError } from '../errors.ts';
 import type { Archive } from '../repository/archive.ts';
 import {
   ArchiveWriter,
@@ -63,8 +63,7 @@ export async function openAuthentic<Summary>(
   const [isValid] = isOutline(archive) ? [false] : await authenticator.verify([proofRow(archive)]);
   if (isValid) return archive;
   if (await provesRotation(archive.summary.rotations, domain.inForce.sealGeneration, authenticator))
-    throw new BackupError(
-      'behind',
+    throw new ReplacedError(
       `${name} was written after a rotation of the seal, by a server that has replaced this one. Restore the ` +
         'repository into a new folder, with the new seal; to keep this state instead, run lockholm recover --keep, and give it a new repository',
     );
@@ -307,10 +306,7 @@ export class PointWriter {
     const name = pointName(number);
     if ((await repository.size(name)) === undefined) return;
     if ((await openAuthentic<Point>(repository, name, source)).summary.timeline !== timeline)
-      throw new BackupError(
-        'behind',
-        `${name} was written by another process, which has replaced this server`,
-      );
+      throw new ReplacedError(`${name} was written by another process, which has replaced this server`);
   }
 
   async #publish(archive: ArchiveWriter, point: Point): Promise<Archive<Point>> {

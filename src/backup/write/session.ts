@@ -7,7 +7,7 @@ import { listGaps } from '../../log/history/gaps.ts';
 import type { LogSnapshot } from '../../platform/audit/journal/transfer.ts';
 import type { ClockGuard } from '../../platform/jobs/clock-guard.ts';
 import { isoTime } from '../../platform/service/operator/shapes.ts';
-import { BackupError, RolledBackError } from '../errors.ts';
+import { BackupError, ReplacedError, RolledBackError } from '../errors.ts';
 import { getBackup, updateBackup, withoutPointsBefore, withPoint } from '../record.ts';
 import type { RepositoryPlace } from '../repository/access.ts';
 import { type Archive, isOutline, openPoint, readRecords } from '../repository/archive.ts';
@@ -54,7 +54,7 @@ export async function readHead(repository: Repository, source: BackupSource) {
     id,
     head: await openAuthentic<Point>(repository, name, source).catch(async (error: unknown) => {
       if (error instanceof BackupError && error.code === 'damaged' && (await awaitsNewSeal(id, source)))
-        throw new BackupError('behind', `Another server has replaced this one, and has written ${name}`);
+        throw new ReplacedError(`Another server has replaced this one, and has written ${name}`);
       throw error;
     }),
   };
@@ -133,8 +133,7 @@ export async function readOwnHead(repository: Repository, parts: SessionParts) {
       hash: head.hash,
       number: head.summary.number,
     });
-  throw new BackupError(
-    'behind',
+  throw new ReplacedError(
     `${behind} Another server has replaced it. Restore the repository; to keep this state instead, run lockholm recover --keep, and give it a new repository`,
   );
 }
