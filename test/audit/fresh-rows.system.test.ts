@@ -105,14 +105,14 @@ for (const open of [onSqlite, onPostgres])
     for (const AliasName of ['alias/deleted', 'alias/hidden'])
       await client().send(new kms.CreateAliasCommand({ AliasName, TargetKeyId: untouched }));
 
-    async function verifyAs(key: typeof credentials) {
+    async function verifyAs(key: typeof credentials, ...flags: string[]) {
       const env = {
         AWS_SHARED_CREDENTIALS_FILE: join(folder, 'credentials'),
         XDG_STATE_HOME: await mkdtemp(join(folder, 'state')),
       };
       await writeFile(env.AWS_SHARED_CREDENTIALS_FILE, credentialsSection('tenant', key));
       const verify = `audit verify --quiet --profile tenant --region us-east-1 --endpoint-url ${server.endpoint}`;
-      return lockholm(verify.split(' '), { env });
+      return lockholm([...verify.split(' '), ...flags], { env });
     }
 
     test('a revoked access key, an old policy, a revived alias and a removed one are refused', async () => {
@@ -155,7 +155,8 @@ for (const open of [onSqlite, onPostgres])
       const { code, stderr } = await run(server, 'rows', 'check');
       assert.equal(code, 1);
       assert.match(stderr, /digest \w{32}.*lockholm recover/);
-      const verified = await verifyAs(credentials);
+      const verified = await verifyAs(credentials, '--events');
+      assert.match(verified.stdout, /^(?=.*"nonce").*"hasRefusedRows":true/m);
       assert.match(verified.stderr, /refuses rows of your account/);
       assert.equal(verified.code, 3);
     });

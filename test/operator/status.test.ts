@@ -3,6 +3,7 @@ import { dirname } from 'node:path';
 import { after, before, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
+import { ClockGuard } from '../../src/platform/jobs/clock-guard.ts';
 import { schedule } from '../../src/platform/jobs/job-runner.ts';
 import { startOperator, type TestOperator } from '../support/operator.ts';
 import { describedSeal } from '../support/seal.ts';
@@ -136,4 +137,18 @@ test('a failing job is shown until a retry succeeds', async () => {
   assert.deepEqual(await run(), ['fail-once']);
   operator.clock.time += 2000;
   assert.equal(await run(), undefined);
+});
+
+test('the status shows how long locks are delayed after a weekend, until the clock is acknowledged', async (t) => {
+  const other = await startOperator();
+  t.after(() => other.stop());
+  const { clock, rows } = other;
+  const delay = async () => (await other.call<Status>('GetStatus')).Jobs.LockDelayHours;
+  for (const days of [0, 2, 1, 1]) {
+    clock.time += days * DAY_MS;
+    await new ClockGuard({ rows, lastTime: () => 0 }).check(clock.time);
+  }
+  assert.equal(await delay(), 48);
+  await other.call('AcknowledgeClock');
+  assert.equal(await delay(), undefined);
 });

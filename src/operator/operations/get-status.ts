@@ -179,7 +179,8 @@ export const getStatus = (parts: OperatorParts) =>
         ...(checkpoint && { Checkpoint: describeCheckpoint(checkpoint, doubt) }),
         Accounts: accounts.length,
         Backup: await parts.backup(),
-        Jobs: jobs(parts.jobs.status(), await parts.clockGuard.unconfirmedMs()),
+        // A row that cannot be read must not hide the rest of the status.
+        Jobs: jobs(parts.jobs.status(), await parts.clockGuard.unconfirmedMs().catch(() => 0)),
         Facts: server.facts().map(declared),
         ...hsms,
       };
