@@ -143,14 +143,11 @@ export const dataFolderFiles: Files = [
     /^tls\//,
     { harmless: 'It opens nothing stored. To impersonate the server, a client must call the thief.' },
   ],
-  [/^(?:journal|volume-captures|hsm-marks)\//, noSecret],
-  [/^(?:history|recover)\.json$/, noSecret],
+  [/^(?:journal|tiles|volume-captures|hsm-marks)\//, noSecret],
+  [/^(?:history|recover|unsaved-keys)\.json(?:\.\d+\.new)?$/, noSecret],
   [/^(?:replaced|recovering)\//, 'rows'],
   [/^(?:front-)?lock\.(?:db|db-journal|pid)$/, noSecret],
-  [
-    /^(?:VERSION|node|held|config|erasure-failed|restore\.json|unsaved-keys\.json|later-calls\.jsonl)$/,
-    noSecret,
-  ],
+  [/^(?:VERSION|node|held|config|erasure-failed|restore\.json|later-calls\.jsonl)$/, noSecret],
 ];
 
 export const backupFiles: Files = [
