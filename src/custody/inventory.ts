@@ -147,7 +147,7 @@ export const dataFolderFiles: Files = [
   [/^(?:history|recover|unsaved-keys)\.json(?:\.\d+\.new)?$/, noSecret],
   [/^(?:replaced|recovering)\//, 'rows'],
   [/^(?:front-)?lock\.(?:db|db-journal|pid)$/, noSecret],
-  [/^(?:VERSION|node|config|erasure-failed|restore\.json|later-calls\.jsonl)$/, noSecret],
+  [/^(?:VERSION|node|held|config|erasure-failed|restore\.json|later-calls\.jsonl)$/, noSecret],
 ];
 
 export const backupFiles: Files = [

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { readyPath, recoveringPath, replaceData } from '../../src/backup/recover/replace-data.ts';
 import { initRepository } from '../../src/backup/repository/folder.ts';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callOperator, callUnchecked } from '../../src/cli/operator-client.ts';
 import { Client } from '../../tools/cluster/client.ts';
 import { filesIn } from '../backup/site.ts';
 import { lockholm } from '../support/command-line.ts';
@@ -48,6 +48,9 @@ test('it is held, and one command rolls it forward', async () => {
 
   await cp(repository, join(folder, 'earlier-repository'), { recursive: true });
   const files = await filesIn(repository);
+  await (await startHeld(data, args)).stop();
+  await cp(data, join(folder, 'kept'), { recursive: true, filter: (path) => !path.endsWith('.sock') });
+  // This start finds the stored hold.
   const held = started.adopt(await startHeld(data, args), (open) => open.stop());
   assert.deepEqual(await filesIn(repository), files);
   const { code, stdout, stderr } = await lockholm(['recover', '--yes', '--data', data]);
@@ -57,6 +60,27 @@ test('it is held, and one command rolls it forward', async () => {
   await ledger.assertKept(kms);
   assert.equal(await (await s3.getObject(object)).Body?.transformToString(), 'content');
   assert.match((await lockholm(['status', '--data', data])).stdout, /ReplacedDataKept/);
+  const report = async () => (await callUnchecked<{ Report: string }>(data, 'ReportCustody', {})).Report;
+  assert.match(await report(), /"inBackups":[^:]*"replaced"/);
+  rmSync(join(data, 'replaced'), { recursive: true });
+  assert.doesNotMatch(await report(), /"replaced"/);
+});
+
+test('a new repository does not end the hold, and keeping the state suspends all accounts', async () => {
+  await using started = new AsyncDisposableStack();
+  const [data, repository] = [join(folder, 'kept'), join(folder, 'new-repository')];
+  await initRepository(repository, 'new');
+  const start = async () =>
+    started.adopt(
+      await startProcess({ data, args: ['--backup', repository] }),
+      async (open) => void (await open.stop()),
+    );
+  await assert.rejects(start(), /was found behind its backup repository/);
+  const kept = await lockholm(['recover', '--keep', '--yes', '--data', data]);
+  assert.equal(kept.code, 0, kept.stderr);
+  await start();
+  const { SuspendedAccounts } = await callOperator(data, 'PromoteServer', { UpToDate: false });
+  assert.deepEqual(SuspendedAccounts, ['000000000000']);
 });
 
 test('if it has made changes of its own meanwhile, the accounts stay suspended', async () => {
