@@ -227,6 +227,7 @@ export async function bindBackup(front: BackupStart) {
         });
     },
     mayRemove,
+    isCompared: async () => (await continuous?.isCompared()) ?? true,
     /** Whether the leader writes a repository that this node's calls do not wait for. */
     async differsFromLeader(): Promise<boolean> {
       const progress = postgres && (await rows.get(progressTable, PROGRESS_ROW))?.value;

@@ -176,8 +176,9 @@ function jobsText({ Jobs }: Status): readonly string[] {
     ? `; FAILING and retried: ${Jobs.Failing.join(', ')} (see job-failed in the log)`
     : '';
   const running = `${Jobs.Running} running${failing}`;
-  if (Jobs.Clock === 'trusted') return [running];
   const waiting = Jobs.Held.length > 0 ? [`WAITING: ${Jobs.Held.join(', ')}`] : [];
+  if (Jobs.Clock === 'trusted')
+    return [running, ...waiting.map((line) => `${line}, until the backup repository answers`)];
   return [
     running,
     ...waiting,

@@ -71,6 +71,7 @@ export async function setUp(t: TestContext) {
   let version = 0;
   return {
     store,
+    rows,
     folder,
     source,
     clock,

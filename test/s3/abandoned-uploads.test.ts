@@ -31,7 +31,7 @@ test('uploads older than the configured age are removed with their part files', 
   };
   const ended: string[] = [];
   /** Runs the check that a server makes when it starts, and every hour. */
-  const look = async (days: number, isTimeKnown: AbandonedParts['isTimeKnown']): Promise<Set<string>> => {
+  const look = async (days: number, mayDestroy: AbandonedParts['mayDestroy']): Promise<Set<string>> => {
     const failed = assert.ifError;
     const reclaimer = new StorageReclaimer({ rows, files, failed } as unknown as ConstructorParameters<
       typeof StorageReclaimer
@@ -47,7 +47,7 @@ test('uploads older than the configured age are removed with their part files', 
       reclaimer,
       clock,
       days,
-      isTimeKnown,
+      mayDestroy,
       commit,
     })();
     await reclaimer.close();

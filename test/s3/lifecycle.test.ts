@@ -82,14 +82,14 @@ async function makeBucket(rules: readonly Partial<LifecycleRule>[], more: object
 
 const ended: Ended[] = [];
 let isSuspended = false;
-async function runAt(days: number, isTimeKnown = true, afterCommit = async () => {}): Promise<void> {
+async function runAt(days: number, mayDestroy = true, afterCommit = async () => {}): Promise<void> {
   kms.clock.time = START + days * DAY_MS;
   ended.length = 0;
   const parts: LifecycleParts = {
     s3,
     clock: kms.clock,
     isSuspended: () => isSuspended,
-    isTimeKnown: async () => isTimeKnown,
+    mayDestroy: async () => mayDestroy,
     commit: async (_, facts, change) => {
       await s3.rows.commit(change);
       ended.push(facts);

@@ -99,6 +99,11 @@ export class SharedBackup implements Backup {
     return this.#isAvailable;
   }
 
+  /** Each term compares again, because the database may have lost the last commits of the leader before. */
+  async isCompared(): Promise<boolean> {
+    return (await this.#writer?.continuous.isCompared()) ?? false;
+  }
+
   /** Only the leader removes content. */
   async mayRemove(): Promise<boolean> {
     return (await this.#writer?.continuous.mayRemove()) ?? false;

@@ -10,6 +10,7 @@ import { accountTable } from '../../platform/auth/accounts.ts';
 import type { Leader, LeaderWork } from '../../platform/database/leader.ts';
 import type { FrontRows } from '../../platform/database/rows-contract.ts';
 import type { StartContext } from '../../settings/start-context.ts';
+import type { Backup } from '../write/backup.ts';
 import { restoreTable, type Suspension } from './suspension.ts';
 
 interface ActivationParts extends Pick<StartContext, 'log' | 'closing'> {
@@ -21,7 +22,7 @@ interface ActivationParts extends Pick<StartContext, 'log' | 'closing'> {
 
 /** The parts that become active before the work of the services. */
 interface Outside {
-  readonly backup: { start(): Promise<void>; mayRemove(): Promise<boolean> };
+  readonly backup: Pick<Backup, 'start' | 'mayRemove' | 'isCompared'>;
   openHosts(): void;
 }
 
@@ -29,7 +30,7 @@ export class Activation {
   readonly #parts: ActivationParts;
   readonly #work: (() => void)[] = [];
   /** Removals wait for the backup to start, because the last run may have left content to copy. */
-  readonly #removals = Promise.withResolvers<() => Promise<boolean>>();
+  readonly #backup = Promise.withResolvers<Outside['backup'] | undefined>();
   #isActive = false;
 
   constructor(parts: ActivationParts) {
@@ -37,7 +38,10 @@ export class Activation {
   }
 
   /** See `BackupView.mayRemove`. */
-  readonly mayRemove = async (): Promise<boolean> => (await this.#removals.promise)();
+  readonly mayRemove = async (): Promise<boolean> => (await this.#backup.promise)?.mayRemove() ?? false;
+
+  /** See `BackupView.isCompared`. */
+  readonly isCompared = async (): Promise<boolean> => (await this.#backup.promise)?.isCompared() ?? false;
 
   /** See `SharedPlatform.onReady`. */
   readonly onReady = (work: () => void): void => void this.#work.push(work);
@@ -62,7 +66,7 @@ export class Activation {
         `this server was restored from a backup: all accounts are suspended until lockholm ${suspension.restore?.value.isRecovery ? 'recover has finished' : 'backup promote'}`,
       );
     else await this.activate(outside);
-    if (freshRows.mode !== 'held') this.#removals.resolve(outside.backup.mayRemove);
+    if (freshRows.mode !== 'held') this.#backup.resolve(outside.backup);
   }
 
   /** It may be called repeatedly. Rejects with BackupError if the server is behind its repository. */
@@ -77,7 +81,7 @@ export class Activation {
 
   /** Refuses all removals unless `begin` has allowed them. Those that wait must end before their services can close. */
   [Symbol.dispose](): void {
-    this.#removals.resolve(async () => false);
+    this.#backup.resolve(undefined);
   }
 
   /** Only a restore suspends accounts. Another node may then promote the server, or resume an account. */

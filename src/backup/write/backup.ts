@@ -50,6 +50,8 @@ export interface Backup {
   peek(): Promise<Archive<Point> | undefined>;
   /** Returns whether all commits to `sync` tables so far have become durable in the repository. */
   save(): Promise<boolean>;
+  /** See `BackupView.isCompared`. */
+  isCompared(): Promise<boolean>;
   /** See `BackupView.mayRemove`. */
   mayRemove(): Promise<boolean>;
   /** Takes a snapshot, removes everything before it, and returns its time. */

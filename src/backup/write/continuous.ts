@@ -154,9 +154,18 @@ export class ContinuousBackup implements Backup {
     return this.#wait(() => this.#use((session) => session.probe()));
   }
 
+  /** See `BackupView.isCompared`. A session opens only if the server has the newest point. */
+  async isCompared(): Promise<boolean> {
+    if (this.#session === undefined) await this.#wait(() => this.#open());
+    return this.#session !== undefined;
+  }
+
   /** See `BackupView.mayRemove`. */
   async mayRemove(): Promise<boolean> {
     await this.#wait(async () => (await this.#open()).writer.copied(), true);
+    // A later state may need what is in a bucket or on a host. Local files can go, so that a full disk can be freed.
+    const { bucket, isNode } = this.#parts.source;
+    if (this.#session === undefined && (isNode || bucket !== undefined)) return false;
     return !this.#isStopped && !this.#parts.isClosed();
   }
 

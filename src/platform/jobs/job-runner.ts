@@ -32,8 +32,8 @@ export interface JobContext {
 
 export interface JobHandler {
   /**
-   * Whether the job cannot be undone. Such a job pauses after a jump of the clock. With `needs-trust`, it waits for as long
-   * as the clock is in doubt.
+   * Whether the job cannot be undone. Such a job pauses after a jump of the clock, and until the backup repository has
+   * answered. With `needs-trust`, it waits only for the clock, but for as long as that is in doubt.
    */
   readonly destructive: boolean | 'needs-trust';
   /** If it is set, a runner runs one job of this kind at a time, so that long jobs leave slots for the others. */
@@ -52,6 +52,8 @@ export interface JobRunnerOptions {
   readonly owner: string;
   /** Jobs whose payload names a suspended account wait. */
   readonly isSuspended?: (account: string) => boolean;
+  /** See `BackupView.isCompared`. */
+  readonly isCompared?: () => Promise<boolean>;
   /** Brings the cache up to date before a job runs, because another node may just have scheduled it. */
   readonly beforeRun?: (() => Promise<unknown>) | undefined;
   readonly pollMs?: number;
@@ -78,6 +80,7 @@ export class JobRunner {
   readonly #failing = new Map<string, string>();
   readonly #due: DueJobs;
   #doubt: ClockDoubt | undefined;
+  #isCompared = false;
   #held: readonly string[] = [];
   #stopPolling: (() => void) | undefined;
   #pass: Promise<void> | undefined;
@@ -120,7 +123,7 @@ export class JobRunner {
   }
 
   status(): JobStatus {
-    const clock = this.#held.length > 0 ? 'held' : this.#doubt ? 'doubted' : 'trusted';
+    const clock = this.#doubt === undefined ? 'trusted' : this.#held.length > 0 ? 'held' : 'doubted';
     const failing = this.#failing.size > 0 && { failing: [...new Set(this.#failing.values())] };
     const status = { running: this.#running.size, clock, held: this.#held, ...failing } as const;
     if (this.#doubt === undefined) return status;
@@ -131,7 +134,8 @@ export class JobRunner {
   async #beginDue(): Promise<void> {
     const now = this.#options.clock.now();
     this.#doubt = await this.#options.guard.check(now);
-    const { rows, handlers } = this.#options;
+    const { rows, handlers, isCompared } = this.#options;
+    this.#isCompared ||= isCompared === undefined || (await isCompared());
     const kinds = Object.keys(handlers).filter((kind) => !this.#isHeld(kind, now));
     if (this.#hasFreeSlot) await this.#due.refresh(kinds, now, (job) => this.#isAvailable(job));
     while (this.#hasFreeSlot) {
@@ -153,8 +157,9 @@ export class JobRunner {
   }
 
   #isHeld(kind: string, now: number): boolean {
-    if (this.#doubt === undefined) return false;
     const destructive = this.#options.handlers[kind]?.destructive;
+    if (destructive === true && !this.#isCompared) return true;
+    if (this.#doubt === undefined) return false;
     return destructive === 'needs-trust' || (destructive === true && now < pausedUntil(this.#doubt));
   }
 

@@ -77,9 +77,14 @@ export interface Peers {
 export interface BackupView {
   /**
    * Call it when no row names some content any more. It resolves when backups no longer need that content, or with
-   * false if the server is stopping; the content MUST then stay.
+   * false if the server is stopping or may be behind its repository; the content MUST then stay.
    */
   readonly mayRemove: () => Promise<boolean>;
+  /**
+   * Resolves with false if there is a repository, and it has not answered since this server began to lead. It may then have
+   * a later state, in which a deletion was cancelled, so timers MUST NOT destroy anything.
+   */
+  readonly isCompared: () => Promise<boolean>;
   /** Returns the row ids of the key material that no response may use yet, or undefined if there is none. */
   readonly withheldMaterial: () => Pick<ReadonlySet<string>, 'has'> | undefined;
   /** Timers MUST NOT delete anything of a suspended account. The job runner holds back jobs by `payload.account`. */

@@ -65,6 +65,7 @@ export async function startServices(front: JoinedFront, hsmHost: HsmHosts, local
       // A former leader can no longer commit, so a new one takes over its jobs without waiting for their leases.
       owner: joined === undefined ? front.node : 'leader',
       handlers: jobsOf([...others, ...host.running]),
+      isCompared: backup.isCompared,
       beforeRun: base.catchUp?.run,
       log: (event, facts) => log.warn(event, facts),
     }),
@@ -131,7 +132,10 @@ async function startHost(base: Base, activation: Activation): Promise<ServiceHos
   return host;
 }
 
-function platformOf(base: Base, { mayRemove, onReady, whileLeading }: Activation): SharedPlatform {
+function platformOf(
+  base: Base,
+  { mayRemove, isCompared, onReady, whileLeading }: Activation,
+): SharedPlatform {
   const { rows, clock, guard, log, engine, hsmHost, volumeHost, authorizer, audit, tree, live, closing } =
     base;
   const {
@@ -151,7 +155,7 @@ function platformOf(base: Base, { mayRemove, onReady, whileLeading }: Activation
       },
     hasRefusedRows: (account) => hasRefusedRows(base.freshRows, rows, account),
     erase: base.erase,
-    backup: { isSuspended, isDrill, withheldMaterial: base.commits.withheldMaterial, mayRemove },
+    backup: { isSuspended, isDrill, withheldMaterial: base.commits.withheldMaterial, mayRemove, isCompared },
     attestationRoots: base.custodians.attestationRoots,
     sessionKeys: () => base.domain.inForce.sessionKeys,
     wakeJobs: base.jobs.wake,

@@ -39,7 +39,7 @@ export async function startS3(platform: Platform) {
   const warn = (event: string) => (error: unknown) => log.warn(event, { error });
   const folder = join(data, 'objects');
   const trustedTime = () => guard.trustedTime(clock.now());
-  const { mayRemove, isSuspended } = platform.backup;
+  const { mayRemove, isCompared, isSuspended } = platform.backup;
   const { store, upkeep, startCleanup } = await openContent(platform, folder);
   const unreclaimed = warn('the disk space of deleted objects could not be reclaimed');
   const reclaimer = closing.adopt(
@@ -80,7 +80,7 @@ export async function startS3(platform: Platform) {
     throw new Error('no bucket key opens the part list');
   };
   startCleanup(reclaimer, async (content) => (await partsOf(content)).map(({ generation }) => generation));
-  const isTimeKnown = (now: number) => guard.mayDestroy(now);
+  const mayDestroy = async (now: number) => (await guard.mayDestroy(now)) && isCompared();
   platform.whileLeading(() =>
     startUploadExpiry({
       rows,
@@ -90,7 +90,7 @@ export async function startS3(platform: Platform) {
       get days() {
         return live.current.abandonedUploadDays;
       },
-      isTimeKnown,
+      mayDestroy,
       isSuspended,
       commit: (upload, { id, value: { account, region } }, change) => {
         const { key, id: uploadId } = parseUploadName(upload.id.slice(id.length + 1));
@@ -133,7 +133,7 @@ export async function startS3(platform: Platform) {
       signal,
       s3,
       clock,
-      isTimeKnown,
+      mayDestroy,
       isSuspended,
       commit: ({ id, value: { account, region } }, { name, rules, objects }, change) =>
         own.commit(change, {

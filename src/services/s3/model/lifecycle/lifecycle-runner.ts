@@ -50,8 +50,8 @@ export interface LifecycleParts {
   /** Ends a run at the next bucket. */
   readonly signal?: AbortSignal;
   readonly isSuspended: BackupView['isSuspended'];
-  /** False while the clock may be wrong. */
-  readonly isTimeKnown: (now: number) => Promise<boolean>;
+  /** False while the clock may be wrong, or the server may be behind its backup repository. */
+  readonly mayDestroy: (now: number) => Promise<boolean>;
   /** Commits a change with its event. */
   readonly commit: (bucket: StoredBucket, ended: Ended, change: RowsChange) => Promise<void>;
 }
@@ -72,7 +72,7 @@ export function startLifecycleRunner(parts: LifecycleParts): () => void {
  */
 export async function runLifecycles(parts: LifecycleParts, done = new Map<string, string>()): Promise<void> {
   const now = parts.clock.now();
-  if (!(await parts.isTimeKnown(now))) return;
+  if (!(await parts.mayDestroy(now))) return;
   let failure: Error | undefined;
   for await (const bucket of scanAll(parts.s3.rows, bucketTable, '')) {
     const rules = bucket.value.lifecycle?.rules.filter(({ isEnabled }) => isEnabled) ?? [];

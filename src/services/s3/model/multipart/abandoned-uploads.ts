@@ -19,8 +19,8 @@ export interface AbandonedParts extends Pick<S3, 'rows' | 'reclaimer'>, Pick<Dro
   readonly isSuspended: BackupView['isSuspended'];
   /** The age at which uploads are removed; 0 keeps them. It is read again for each run. */
   readonly days: number;
-  /** False while the clock may be wrong. */
-  readonly isTimeKnown: (now: number) => Promise<boolean>;
+  /** False while the clock may be wrong, or the server may be behind its backup repository. */
+  readonly mayDestroy: (now: number) => Promise<boolean>;
   /** Commits the removal of an upload together with its journal event. */
   readonly commit: (upload: StoredUpload, bucket: StoredBucket, change: RowsChange) => Promise<void>;
 }
@@ -37,7 +37,7 @@ export function startUploadExpiry(parts: AbandonedParts): () => void {
 async function removeAbandoned(parts: AbandonedParts): Promise<void> {
   const { rows, clock, days } = parts;
   const now = clock.now();
-  if (days === 0 || !(await parts.isTimeKnown(now))) return;
+  if (days === 0 || !(await parts.mayDestroy(now))) return;
   for await (const upload of scanAll(rows, uploadTable, '')) {
     if (now - upload.value.created < days * DAY_MS) continue;
     const bucket = await getBucket(rows, upload.id.slice(0, upload.id.indexOf('/')));
