@@ -1,8 +1,15 @@
 /** What a server does before and after it has compared itself with its repository. No server runs. */
 import assert from 'node:assert/strict';
-import { rename } from 'node:fs/promises';
+import { mkdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { test } from 'node:test';
+import { refuseCopiedFolder } from '../../src/backup/recover/copied-folder.ts';
+import { writeCopy } from '../../src/backup/repository/copies.ts';
+import { guardRemovals } from '../../src/backup/repository/removals.ts';
+import { firstRetained } from '../../src/backup/repository/repository.ts';
 import { ContinuousBackup, type ContinuousParts } from '../../src/backup/write/continuous.ts';
+import { openSession } from '../../src/backup/write/session.ts';
+import { DAY_MS } from '../../src/core/clock.ts';
+import { nodePath, storePath } from '../../src/platform/files/data-files.ts';
 import { ClockGuard } from '../../src/platform/jobs/clock-guard.ts';
 import { JobRunner, schedule } from '../../src/platform/jobs/job-runner.ts';
 import { setUp } from '../backup/fixture.ts';
@@ -49,4 +56,53 @@ test('nothing is destroyed until the repository has answered, and a later outage
   await until(() => runner.poll().then(() => ran.includes('destroy')));
   assert.equal(backup.isDown, true);
   assert.equal(await backup.mayRemove(), true);
+});
+
+test('a copy beside its original is refused, unlike a folder that was moved, linked or restored', async (t) => {
+  const { source, file, open } = await setUp(t);
+  const { writer } = await open();
+  const point = await writer.write(false);
+  await writer.copied();
+  const copy = { ...source, writer: 'node-a', data: file('../copy') };
+  await mkdir(copy.data);
+  for (const { data } of [source, copy]) await writeFile(storePath(data), '');
+  await writeFile(nodePath(source.data), 'node-a\n');
+  await assert.rejects(refuseCopiedFolder(point, copy), { code: 'behind' });
+
+  await refuseCopiedFolder(point, { ...copy, timeline: () => 'restored' });
+  await refuseCopiedFolder(point, { ...copy, writer: 'node-b' });
+  await symlink(source.data, file('../link'));
+  await refuseCopiedFolder(point, { ...copy, data: file('../link') });
+  await rm(storePath(source.data));
+  await refuseCopiedFolder(point, copy);
+});
+
+test('a copy elsewhere that runs for a week leaves the last point of the original in the repository', async (t) => {
+  const { source, rows, folder, file, clock, open, change, restore } = await setUp(t);
+  await change();
+  await (await open()).save(false);
+  const stopped = clock.time;
+  const access = guardRemovals({
+    ...folder,
+    copy: (name, path) => writeCopy(folder, name, path, ignore),
+    isOnDiskOf: async () => true,
+  });
+  const parts = {
+    path: file('.'),
+    days: () => 7,
+    guard: { check: async () => undefined },
+    continues: ignore,
+  };
+  const copy = await openSession({ ...parts, source: { ...source, rows } }, access, ignore);
+  const writePoint = async (withSnapshot: boolean) => void (await copy.writer.write(withSnapshot));
+  async function runForDay(): Promise<void> {
+    clock.time += DAY_MS;
+    await change();
+    await writePoint(false);
+    await copy.maintain(writePoint, false);
+  }
+  for (let day = 0; day < 7; day++) await runForDay();
+  assert.deepEqual((await restore(stopped)).losses, []);
+  await runForDay();
+  assert.ok((await firstRetained(folder)) > 1);
 });

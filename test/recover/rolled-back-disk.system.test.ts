@@ -36,6 +36,14 @@ test('it is held, and one command rolls it forward', async () => {
   await callOperator(data, 'CreateCheckpoint', {});
   await first.stop();
   for (const copy of [snapshot, join(folder, 'diverged')]) await cp(data, copy, { recursive: true });
+  // A copy that has every point does not take the repository while the original is off.
+  await cp(data, join(folder, 'beside'), { recursive: true });
+  const untouched = await filesIn(repository);
+  await assert.rejects(
+    startProcess({ data: join(folder, 'beside'), args }).then((copy) => copy.stop()),
+    /is a copy of/,
+  );
+  assert.deepEqual(await filesIn(repository), untouched);
   const second = await start();
   const [ledger, before] = [new Ledger(), new Client(second.endpoint, credentials, 1)];
   for (const _ of [1, 2]) await ledger.round(before.kms);

@@ -34,6 +34,8 @@ export interface Point {
   readonly node: string;
   /** The name of the node whose front wrote it. It is absent before schema 11. */
   readonly writer?: string;
+  /** The data folder of the single server that wrote it. */
+  readonly folder?: string;
   /** The id of the server's last restore; empty if there was none. */
   readonly timeline: string;
   readonly schema: number;

@@ -249,7 +249,7 @@ export class PointWriter {
 
   #describe({ cut, isRepaired, extent: { closed: _, ...journal } }: Instant) {
     const {
-      source: { node, writer, lockholm, timeline, domain },
+      source: { node, writer, data, isNode, lockholm, timeline, domain },
       id: repository,
       isLone,
     } = this.#parts;
@@ -272,6 +272,7 @@ export class PointWriter {
       lockholm,
       node,
       writer,
+      ...(!isNode && { folder: data }),
       schema,
       position,
       journal,
@@ -282,8 +283,8 @@ export class PointWriter {
   }
 
   async #isRedundant(point: Point, before: Point): Promise<boolean> {
-    const state = ({ journal, clusters, staleClusters, isFinal }: Point) =>
-      canonicalJson([journal, clusters, staleClusters, isFinal === true]);
+    const state = ({ journal, clusters, staleClusters, isFinal, folder = '' }: Point) =>
+      canonicalJson([journal, clusters, staleClusters, isFinal === true, folder]);
     return (
       state(point) === state(before) &&
       before.pending.length === this.#pending.size &&

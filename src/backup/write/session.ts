@@ -9,6 +9,7 @@ import type { ClockGuard } from '../../platform/jobs/clock-guard.ts';
 import { isoTime } from '../../platform/service/operator/shapes.ts';
 import { BackupError, RolledBackError } from '../errors.ts';
 import { getBackup, updateBackup, withoutPointsBefore, withPoint } from '../record.ts';
+import { refuseCopiedFolder } from '../recover/copied-folder.ts';
 import type { RepositoryPlace } from '../repository/access.ts';
 import { type Archive, isOutline, openPoint, readRecords } from '../repository/archive.ts';
 import { mayRepeatEvents, type Point } from '../repository/point.ts';
@@ -140,7 +141,7 @@ export async function readOwnHead(repository: Repository, parts: SessionParts) {
   );
 }
 
-/** Rejects like `readOwnHead`. */
+/** Rejects like `readOwnHead` and `refuseCopiedFolder`. */
 export async function openSession(
   parts: SessionParts,
   access: RepositoryAccess,
@@ -150,6 +151,8 @@ export async function openSession(
   const pruner = new Pruner(access, async () => new Set((await source.captures.list()).map(({ id }) => id)));
   const { repository } = pruner;
   const { id, head } = await readOwnHead(repository, parts);
+  // A point of an earlier seal is not authenticated.
+  if (head && !isOfEarlierSeal(head.summary, source)) await refuseCopiedFolder(head.summary, source);
   await repository.removeUploads();
   const onDataDisk = await repository.isOnDiskOf(source.data);
   const provider = parts.bucket && { provider: new URL(parts.bucket.settings.endpoint).host };

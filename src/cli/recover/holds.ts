@@ -30,7 +30,8 @@ const KEEP =
   'This keeps the database as it is, begins a new log, and suspends all accounts until they are reviewed.';
 const FORWARD =
   'This rolls it forward to that point, which brings back every key, right and object up to then. Later calls, if there were any, are lost. ' +
-  'If it is a copy, stop it instead.\nA new log then begins: sessions end, witnesses need its key, and each tenant’s check fails until it is run with --accept-loss.';
+  'If it is a copy, stop it instead. If a copy has run while it was off, it would get the changes and deletions of that copy: see docs/operate/recover.md.\n' +
+  'A new log then begins: sessions end, witnesses need its key, and each tenant’s check fails until it is run with --accept-loss.';
 
 /** Returns the hold of a server, or whether it is `serving` or `silent`. */
 const askForHold = (data: string): Promise<Hold | 'serving' | 'silent'> =>
