@@ -15,7 +15,6 @@ import { readJournal } from '../../src/cli/audit/journal.ts';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { DAY_MS } from '../../src/core/clock.ts';
 import { BucketClient } from '../../src/platform/bucket/client.ts';
-import { MARKER_KEY } from '../../src/services/s3/content/bucket/marker.ts';
 import { anyCaller, succeeded } from '../support/any-service.ts';
 import { bucketFlags, startLockholmStore } from '../support/buckets.ts';
 import { lockholm } from '../support/command-line.ts';
@@ -323,8 +322,7 @@ test('retention of the journal and deletion of content wait for the backup', asy
   await sql(database, 'DROP SCHEMA past CASCADE');
 
   renameSync(repository, path('away'));
-  // Deletions do not wait for a repository that is away. A node that cannot renew its marker makes none.
-  proxy.choose = ({ method, url }) => (method === 'PUT' && url?.endsWith(MARKER_KEY) ? 'fail' : undefined);
+  // The content is due, but the repository has not answered.
   const waiting = await startWith('./fast-retention.ts');
   await callOperator(waiting.data, 'AcknowledgeClock', {});
   await callOperator(waiting.data, 'CreateCheckpoint', {});
