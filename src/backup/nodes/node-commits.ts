@@ -69,10 +69,14 @@ export class NodeCommits {
   readonly withheldMaterial = (): ReadonlySet<string> | undefined =>
     this.#unsaved.size > 0 && this.#refusesInOutage() ? this.#unsaved : undefined;
 
-  /** See `CommitTracker.beforeAnswer`. */
+  /**
+   * See `CommitTracker.beforeAnswer`. Every change also reads the feed after its commit. A hand-over does not wait for a node
+   * that is frozen, which must then learn of it before it acknowledges an upload that the last point lacks.
+   */
   readonly beforeAnswer = (call: PipelineCall): Promise<void> | undefined => {
-    if (this.#backup === undefined || !(mayHaveChanged(call, this.#tables) || this.#needsUnsaved(call)))
-      return undefined;
+    if (this.#backup === undefined) return undefined;
+    if (!mayHaveChanged(call, this.#tables) && !this.#needsUnsaved(call))
+      return call.change && this.#backup.rows.refresh().then(() => undefined);
     return this.#backup.save().then((isSaved) => {
       if (!isSaved && this.#needsUnsaved(call)) throw notBackedUp();
     });

@@ -51,7 +51,7 @@ export interface PipelineParts {
   readonly catchUp?: (() => Promise<void>) | undefined;
   /** Rejects if the caller's account is suspended. */
   readonly beforeResolve?: (call: PipelineCall) => Promise<void> | undefined;
-  /** Holds back a successful response until what it depends on is backed up. Rejects with ServiceError. */
+  /** Holds back a successful response until what it depends on is backed up. If it rejects, the call fails. */
   readonly beforeAnswer?: (call: PipelineCall) => Promise<void> | undefined;
 }
 
@@ -225,7 +225,7 @@ export class Pipeline {
       if (saving !== undefined) await saving;
     } catch (error) {
       await discard(answer);
-      throw error;
+      throw toServiceError(error, call.bound.faults);
     }
     return answer;
   }
