@@ -56,7 +56,7 @@ export const objectRows: readonly SettingRow[] = [
   }),
   row('objectsGraceDays', {
     takes: '<days>',
-    description: 'how long deleted content from before the last start stays in the bucket of --objects',
+    description: 'how long deleted content stays in the bucket of --objects',
     default: '30',
     parse: integer(1, 3_650),
     needsApproval: false,

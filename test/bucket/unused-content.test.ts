@@ -31,8 +31,7 @@ const bucket: Pick<ContentBucket, 'sinkFor' | 'remove'> = {
   }),
   remove: async (generation) => void stored.delete(generation),
 };
-const owner = { tag: '0123abcd' };
-const content = bucketStore(bucket as ContentBucket, rows, clock, new BodyThreads(), owner);
+const content = bucketStore(bucket as ContentBucket, rows, clock, new BodyThreads());
 
 async function upload(): Promise<string> {
   const generation = content.newName();
@@ -46,14 +45,13 @@ const collect = (later: number, more: Partial<Parameters<typeof collectUnused>[0
     bucket,
     rows,
     now: clock.now() + later,
-    ...owner,
-    graceMs: 30 * DAY_MS,
+    graceMs: DAY_MS,
     settled: 0,
     mayDelete: async () => true,
     ...more,
   });
 
-test('released and abandoned content is deleted after a day, and adopted content stays', async () => {
+test('released and abandoned content is deleted after the grace period, and adopted content stays', async () => {
   const [kept, released] = [await upload(), await upload(), await upload()];
   for (const generation of [kept, released]) await rows.commit(await content.adopt(generation));
   await rows.commit(content.release([released]));
@@ -65,17 +63,13 @@ test('released and abandoned content is deleted after a day, and adopted content
   assert.deepEqual(await rows.scan(unusedContentTable, '', { limit: 1 }), []);
 });
 
-test('content of an earlier leader is kept for the grace period, and does not hold back newer content', async () => {
-  const old = await upload();
-  owner.tag = '4567abcd';
-  const recent = await upload();
-  for (const generation of [old, recent]) await rows.commit(await content.adopt(generation));
-  await rows.commit(content.release([old, recent]));
-  await collect(29 * DAY_MS);
-  await collect(30 * DAY_MS, { settled: clock.now() + DAY_MS });
-  assert.deepEqual([stored.has(old), stored.has(recent)], [true, false]);
-  await collect(30 * DAY_MS);
-  assert.ok(!stored.has(old));
+test('the grace period begins again when a dispute ends', async () => {
+  const unused = await upload();
+  const settled = clock.now() + DAY_MS;
+  await collect(DAY_MS, { settled });
+  assert.ok(stored.has(unused));
+  await collect(2 * DAY_MS, { settled });
+  assert.ok(!stored.has(unused));
 });
 
 test('content that is adopted after the collector has read its row stays', async () => {

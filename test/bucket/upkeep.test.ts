@@ -14,7 +14,7 @@ import { startKms } from '../support/kms.ts';
 
 const HOUR_MS = 3_600_000;
 
-/** Returns a server with one piece of content that it has uploaded, and released a day ago. */
+/** Returns a server with one piece of content that it has uploaded, and released 30 days ago. */
 async function setUp(t: TestContext) {
   const { rows, clock, stop } = await startKms();
   t.after(stop);
@@ -33,13 +33,7 @@ async function setUp(t: TestContext) {
   } as unknown as ContentBucket;
   const ownership = new Ownership(bucket, rows);
   await ownership.record(marker, marker.lease, 0);
-  const content = bucketStore(
-    bucket,
-    rows,
-    { now: () => clock.now() - DAY_MS },
-    new BodyThreads(),
-    ownership,
-  );
+  const content = bucketStore(bucket, rows, { now: () => clock.now() - 30 * DAY_MS }, new BodyThreads());
   const unused = content.newName();
   objects.set(unused, Buffer.of());
   await rows.commit(content.release([unused]));
@@ -52,12 +46,11 @@ async function setUp(t: TestContext) {
     isDrill = false,
     trustedTime = clock.now(),
     mayRemove = async () => true,
-    as = ownership,
     leader = Leadership.sole(),
   } = {}) {
     const backup = { isDrill: () => isDrill, mayRemove };
     const guard = { trustedTime: async () => trustedTime };
-    const upkeep = new BucketUpkeep(bucket, content, as, {
+    const upkeep = new BucketUpkeep(bucket, content, ownership, {
       rows,
       clock,
       guard,
@@ -130,19 +123,10 @@ test('a renewal that does not reach the store causes no dispute', async (t) => {
   assert.equal(await deletes(), true);
 });
 
-test('after a start, which may be that of a copy, earlier content is deleted only after the grace period', async (t) => {
-  const { clock, ownership, restart, deletes } = await setUp(t);
-  await ownership.renew(clock.now());
-  assert.equal(await deletes({ as: restart(), trustedTime: clock.now() + 28 * DAY_MS }), false);
-  assert.equal(await deletes({ as: restart(), trustedTime: clock.now() + 29 * DAY_MS }), true);
-});
-
-test('other nodes name their content with the tag of the leader', async (t) => {
-  const { ownership, restart } = await setUp(t);
-  const follower = restart();
-  await ownership.renew(HOUR_MS);
-  await follower.verify();
-  assert.equal(follower.tag, ownership.tag);
+test('even its own uploads stay for the grace period, because it may be a clone with memory whose original is off', async (t) => {
+  const { clock, deletes } = await setUp(t);
+  assert.equal(await deletes({ trustedTime: clock.now() - DAY_MS }), false);
+  assert.equal(await deletes(), true);
 });
 
 test('a failover that loses the last renewal causes no dispute, even if leaders change meanwhile', async (t) => {

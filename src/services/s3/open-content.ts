@@ -37,7 +37,7 @@ export async function openContent(platform: Platform, folder: string): Promise<O
   await mkdir(folder, { recursive: true, mode: 0o700 });
   const bucket = new ContentBucket(settings, folder);
   const ownership = new Ownership(bucket, rows);
-  const store = bucketStore(bucket, rows, clock, threads, ownership);
+  const store = bucketStore(bucket, rows, clock, threads);
   const upkeep = new BucketUpkeep(bucket, store, ownership, platform);
   platform.whileLeading((term) => upkeep.lead(term));
   closing.defer(async () => void (await Promise.all([upkeep.stop(), bucket.close()])));

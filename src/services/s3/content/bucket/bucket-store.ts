@@ -3,7 +3,7 @@
  * a row causes a deletion (docs/decisions/content-in-buckets.md).
  */
 import { randomUUID } from 'node:crypto';
-import { type Clock, DAY_MS } from '../../../../core/clock.ts';
+import type { Clock } from '../../../../core/clock.ts';
 import { takeRandom } from '../../../../core/random-pool.ts';
 import { RestXmlError } from '../../../../platform/api/rest-xml/error.ts';
 import { isConflict } from '../../../../platform/database/conflict.ts';
@@ -14,7 +14,6 @@ import { GENERATION_SIZE } from '../../envelope/binding.ts';
 import type { BodyThreads } from '../body-threads.ts';
 import type { ContentStore } from '../store.ts';
 import type { ContentBucket } from './content-bucket.ts';
-import type { Ownership } from './ownership.ts';
 
 interface UnusedContent {
   readonly generations: readonly string[];
@@ -37,8 +36,6 @@ export const unusedContentTable = defineTable<UnusedContent>({
   charges: 'none',
 });
 
-/** Uploads and downloads in progress, on any node, have this long to finish. */
-const KEPT_MS = DAY_MS;
 const GENERATIONS_PER_ROW = 250;
 const DELETIONS_AT_ONCE = 8;
 
@@ -47,13 +44,12 @@ export function bucketStore(
   rows: Rows,
   clock: Pick<Clock, 'now'>,
   threads: BodyThreads,
-  owner: Pick<Ownership, 'tag'>,
 ): ContentStore {
   const unused = (id: string, generations: readonly string[]): RowsChange =>
     unusedContentTable.insert(id, { generations, since: clock.now() });
   return {
     packs: undefined,
-    newName: () => takeRandom(GENERATION_SIZE - owner.tag.length / 2).toString('hex') + owner.tag,
+    newName: () => takeRandom(GENERATION_SIZE).toString('hex'),
     createWriter(generation, length, options) {
       const sink = bucket.sinkFor(generation, () => rows.commit(unused(generation, [generation])));
       const writer = threads.writerFor(length, { ...options, ownFile: true }, sink);
@@ -75,11 +71,8 @@ export function bucketStore(
       await rows.commit(unused(randomUUID(), [generation]));
       throw new RestXmlError(400, 'RequestTimeout', 'The upload took more than a day. Retry it.');
     },
-    release(generations) {
-      const byAge = Map.groupBy(generations, (generation) => generation.endsWith(owner.tag));
-      const groups = [...byAge.values()].flatMap((some) => inGroups(some, GENERATIONS_PER_ROW));
-      return joinChanges(groups.map((group) => unused(randomUUID(), group)));
-    },
+    release: (generations) =>
+      joinChanges(inGroups(generations, GENERATIONS_PER_ROW).map((group) => unused(randomUUID(), group))),
     remove: () => undefined,
     finishRemovals: async () => undefined,
   };
@@ -90,9 +83,7 @@ export interface Collection {
   readonly rows: Rows;
   /** A trusted time, in milliseconds since the epoch. */
   readonly now: number;
-  /** The tag of this leader. A copy of the server may need the content whose name lacks it. */
-  readonly tag: string;
-  /** How long such content is kept, in milliseconds. */
+  /** How long unused content is kept, in milliseconds. Transfers in progress may need it, and so may the original of a copy. */
   readonly graceMs: number;
   /** When the last dispute ended. The time before it does not count for `graceMs`. */
   readonly settled: number;
@@ -105,10 +96,7 @@ export async function collectUnused(collection: Collection): Promise<void> {
   const due: Stored<UnusedContent>[] = [];
   let count = 0;
   for await (const row of scanAll(collection.rows, unusedContentTable, '')) {
-    const isOwn = row.value.generations.every((generation) => generation.endsWith(collection.tag));
-    const { since } = row.value;
-    if (collection.now < (isOwn ? since + KEPT_MS : Math.max(since, collection.settled) + collection.graceMs))
-      continue;
+    if (collection.now < Math.max(row.value.since, collection.settled) + collection.graceMs) continue;
     due.push(row);
     count += row.value.generations.length;
     if (count < GENERATIONS_PER_ROW) continue;

@@ -6,12 +6,11 @@
  * that it does not know, and marks the prefix as disputed. Each lease is committed an hour before it is written to the marker,
  * so a failover that loses the last commits still knows it.
  *
- * A copy whose original is off finds nothing, and a reboot looks the same. Each leader therefore has a tag, which ends the
- * names of new content. No server that was copied before this one started can need it. All other content is kept for much longer (bucket-store.ts).
+ * A copy whose original is off finds nothing, and a reboot looks the same. A clone of a running machine does not even
+ * start, so no process knows that it alone has some content. All unused content is therefore kept for weeks (bucket-store.ts).
  */
 
 import { randomUUID } from 'node:crypto';
-import { takeRandom } from '../../../../core/random-pool.ts';
 import { BucketError } from '../../../../platform/bucket/errors.ts';
 import { StoreError } from '../../../../platform/database/contract.ts';
 import type { Rows, Stored } from '../../../../platform/database/rows-contract.ts';
@@ -28,8 +27,6 @@ export interface PrefixClaim extends Marker {
   readonly renewed?: number;
   /** When the last dispute ended, in milliseconds since the epoch. */
   readonly settled?: number;
-  /** The tag of the last leader. */
-  readonly tag?: string;
 }
 
 /** One row, if the content is in a bucket. Backups leave it out, so a restored server has no claim to the prefix. */
@@ -59,7 +56,6 @@ export const contentProviderTable = defineTable<{ readonly since: number }>({
 });
 
 const CLAIM = 'claim';
-const TAG_SIZE = 4;
 /** This is a little less than the hour between two renewals, whose timer may be early. */
 const LEASE_MS = 55 * 60_000;
 
@@ -70,17 +66,10 @@ export const getClaim = async (rows: Rows): Promise<Stored<PrefixClaim> | undefi
 export class Ownership {
   readonly #bucket: ContentBucket;
   readonly #rows: Rows;
-  readonly #ownTag = takeRandom(TAG_SIZE).toString('hex');
-  #tag = this.#ownTag;
 
   constructor(bucket: ContentBucket, rows: Rows) {
     this.#bucket = bucket;
     this.#rows = rows;
-  }
-
-  /** The hexadecimal digits that end the names of new content. After `renew`, they are this process's own. */
-  get tag(): string {
-    return this.#tag;
   }
 
   /** Records the claim and its provider. This MUST precede the first content that the server sends there. It conflicts
@@ -130,13 +119,11 @@ export class Ownership {
     const own = await this.#findOwn();
     if (own === undefined) return false;
     const { claim, found } = own;
-    const { lease, renewed = 0, tag } = claim.value;
+    const { lease, renewed = 0 } = claim.value;
     const isDue = Math.abs(now - renewed) >= LEASE_MS;
     await this.#bucket.client.put(MARKER_KEY, encodeMarker(isDue ? claim.value : found));
-    const next = isDue && { previous: lease, lease: randomUUID(), renewed: now };
-    if (next || tag !== this.#ownTag)
-      await this.#rows.commit(claimTable.update(claim, { ...claim.value, ...next, tag: this.#ownTag }));
-    this.#tag = this.#ownTag;
+    const next = { ...claim.value, previous: lease, lease: randomUUID(), renewed: now };
+    if (isDue) await this.#rows.commit(claimTable.update(claim, next));
     return true;
   }
 
@@ -157,8 +144,7 @@ export class Ownership {
   async #findOwn(): Promise<{ readonly claim: Stored<PrefixClaim>; readonly found: Marker } | undefined> {
     const { client } = this.#bucket;
     const claim = await this.#claim();
-    const { owner, lease, previous, tag = this.#tag } = claim.value;
-    this.#tag = tag;
+    const { owner, lease, previous } = claim.value;
     const found = await readMarker(client);
     if (found?.owner !== owner) return undefined;
     if (found.lease === lease || found.lease === previous) return { claim, found };

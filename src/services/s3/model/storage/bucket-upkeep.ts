@@ -121,7 +121,6 @@ export class BucketUpkeep {
     const { rows, clock, guard, live } = this.#parts;
     this.#nextCollection = performance.now() + COLLECT_EVERY_MS;
     if (!(await this.#verify(this.#ownership.renew(clock.now())))) return;
-    const { tag } = this.#ownership;
     for (const upload of await endedUploads(rows)) await dropParts(upload, { rows, content: this.#content });
     // A copy that was off for weeks must not find its grace period over, so the time stands still after a jump.
     const now = await guard.trustedTime(clock.now());
@@ -129,6 +128,6 @@ export class BucketUpkeep {
     const settled = (await getClaim(rows))?.value.settled ?? 0;
     const mayDelete = async () =>
       (await this.#waitForBackups()) && !this.#isStopped && !signal.aborted && this.#verify();
-    await collectUnused({ bucket: this.#bucket, rows, now, tag, graceMs, settled, mayDelete });
+    await collectUnused({ bucket: this.#bucket, rows, now, graceMs, settled, mayDelete });
   }
 }
