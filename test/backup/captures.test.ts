@@ -1,4 +1,4 @@
-/** The captures of two nodes that share rows and a volume host. */
+/** Captures that are taken or removed at the same time. */
 
 import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -7,10 +7,13 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { captureTable } from '../../src/backup/volumes/capture.ts';
 import { Captures, type CapturesParts } from '../../src/backup/volumes/captures.ts';
+import { untypedTable } from '../../src/platform/database/table.ts';
+import { volumeTable } from '../../src/services/ec2/tables.ts';
 import { BLOCK_SIZE } from '../../src/volume-host/layout.ts';
 import { openLocalVolumes } from '../../src/volume-host/local.ts';
 import { manifestIds } from '../../src/volume-host/manifests.ts';
 import { startKms } from '../support/kms.ts';
+import { setUp } from './fixture.ts';
 import { until } from './site.ts';
 
 test('a capture is not removed if another node completes it while the removal waits for the backup', async () => {
@@ -39,4 +42,24 @@ test('a capture is not removed if another node completes it while the removal wa
   );
   await until(async () => !(await manifestIds(data)).includes(abandoned));
   assert.deepEqual(await manifestIds(data), [completed]);
+});
+
+test('the first capture of a new volume does not wait for the daily capture of another', async (t) => {
+  const { rows, source } = await setUp(t);
+  const create = (id: string) =>
+    rows.commit(untypedTable(volumeTable.name).insert(id, { id, pool: id, size: 1, state: 'ready' }));
+  let beforeClone = async (_volume: string): Promise<unknown> => undefined;
+  async function call(name: string, request: { source: string }) {
+    if (name === 'clone') await beforeClone(request.source);
+    return { pool: 'pool', size: BLOCK_SIZE, encrypted: false, blocks: [], data: Buffer.alloc(0) };
+  }
+  const parts = { rows, clock: source.clock, host: { call }, signal: t.signal };
+  const captures = new Captures(parts as unknown as CapturesParts);
+  await create('vol-old');
+  await captures.takeMissing();
+  const first = await captures.list();
+  beforeClone = async (volume) =>
+    volume === 'vol-old' && create('vol-new').then(() => captures.takeMissing());
+  assert.deepEqual(await captures.take(true), { obsolete: first, failed: [], captured: ['vol-old'] });
+  assert.deepEqual((await captures.list()).map(({ disk }) => disk).sort(), ['vol-new', 'vol-old', 'vol-old']);
 });

@@ -59,13 +59,28 @@ interface Earlier {
   readonly base: Capture;
 }
 
+/** One pass over all disks. `own`, `last` and `full` are the captures from before it. */
+interface Pass {
+  readonly disks: readonly {
+    readonly disk: Disk;
+    readonly own: readonly Capture[];
+    readonly last: Capture | undefined;
+  }[];
+  readonly full: readonly Capture[];
+  /** The newest full capture of each pool. */
+  readonly byPool: Map<string, Capture>;
+  readonly captured: string[];
+  readonly failed: string[];
+  isHostUp: boolean;
+}
+
 export const isHostDown = (error: unknown): boolean =>
   error instanceof VolumeError && error.code === 'unavailable';
 
 export class Captures {
   readonly #parts: CapturesParts;
-  /** Full captures are taken one at a time. */
-  readonly #queue = new TaskQueue();
+  /** Each takes one full capture at a time. First captures have their own queue, because renewing all others may take hours. */
+  readonly #queues = { first: new TaskQueue(), renewals: new TaskQueue() };
   /** The ids of the captures that have an image, and no row yet. */
   readonly #unfinished = new Set<string>();
 
@@ -80,46 +95,72 @@ export class Captures {
 
   /** Takes a full capture of whatever has none, and of each volume whose last is a day old. With `renew`, that is every volume. */
   take(renew: boolean): Promise<Taken> {
-    return this.#take(async ({ kind }, last, isHostUp) =>
-      kind === 'volume'
-        ? renew || this.#parts.clock.now() - last.time >= DAY_MS
-        : renew && isHostUp && !(await this.readManifest(last)),
-    );
-  }
-
-  /** Takes a full capture of whatever has none. */
-  takeMissing(): Promise<Taken> {
-    return this.#take(async () => false);
-  }
-
-  #take(isDue: (disk: Disk, last: Capture, isHostUp: boolean) => Promise<boolean>): Promise<Taken> {
-    const { rows } = this.#parts;
-    return this.#queue.run(async () => {
-      const all = await listCaptures(rows);
-      const full = all.filter((each) => !isDifferential(each));
-      const byDisk = Map.groupBy(all, ({ disk }) => disk);
-      const byPool = new Map(full.map((each) => [each.pool, each]));
-      const current = new Set<Capture | undefined>();
-      const [captured, failed]: [string[], string[]] = [[], []];
-      let isHostUp = true;
-      for (const disk of (await listDisks(rows)).filter(({ hasContent }) => hasContent)) {
-        const own = byDisk.get(disk.id) ?? [];
-        const last = own.findLast((each) => !isDifferential(each));
-        try {
-          if (last && !(await isDue(disk, last, isHostUp))) current.add(last);
-          // Each attempt would wait for the host, and delay the backup of the keys by that much.
-          else if (!isHostUp) throw new VolumeError('unavailable', 'the volume host does not answer');
-          else byPool.set(disk.pool, await this.#takeFull(disk, own, byPool.get(disk.pool)));
-          captured.push(disk.id);
-        } catch (error) {
-          isHostUp &&= !isHostDown(error);
-          if (!(await this.reportFailure(disk, error))) continue;
-          failed.push(disk.id);
-          current.add(last);
-        }
+    return this.#queues.renewals.run(async () => {
+      const pass = await this.#takeFirst();
+      const { full, captured, failed } = pass;
+      const current = new Set<Capture>();
+      for (const { disk, own, last } of pass.disks) {
+        if (last === undefined) continue;
+        const isDue = async () =>
+          disk.kind === 'volume'
+            ? renew || this.#parts.clock.now() - last.time >= DAY_MS
+            : renew && pass.isHostUp && !(await this.readManifest(last));
+        if (!(await this.#takeIfDue(pass, disk, own, isDue))) current.add(last);
       }
       return { obsolete: full.filter((each) => !current.has(each)), failed, captured };
     });
+  }
+
+  /** Takes a full capture of whatever has none. */
+  takeMissing(): Promise<Pick<Taken, 'failed'>> {
+    return this.#takeFirst();
+  }
+
+  /** Resolves when the calls of `take` so far have ended. */
+  idle(): Promise<void> {
+    return this.#queues.renewals.idle();
+  }
+
+  #takeFirst(): Promise<Pass> {
+    const { rows } = this.#parts;
+    return this.#queues.first.run(async () => {
+      const all = await listCaptures(rows);
+      const full = all.filter((each) => !isDifferential(each));
+      const byDisk = Map.groupBy(all, ({ disk }) => disk);
+      const disks = (await listDisks(rows))
+        .filter(({ hasContent }) => hasContent)
+        .map((disk) => {
+          const own = byDisk.get(disk.id) ?? [];
+          return { disk, own, last: own.findLast((each) => !isDifferential(each)) };
+        });
+      const byPool = new Map(full.map((each) => [each.pool, each]));
+      const pass: Pass = { disks, full, byPool, captured: [], failed: [], isHostUp: true };
+      for (const { disk, own, last } of disks)
+        if (last === undefined) await this.#takeIfDue(pass, disk, own, async () => true);
+      return pass;
+    });
+  }
+
+  /** Returns whether the earlier captures of the disk are obsolete, because it has a new one or was deleted. */
+  async #takeIfDue(
+    pass: Pass,
+    disk: Disk,
+    own: readonly Capture[],
+    isDue: () => Promise<boolean>,
+  ): Promise<boolean> {
+    try {
+      const isWanted = await isDue();
+      // Each attempt would wait for the host, and delay the backup of the keys by that much.
+      if (isWanted && !pass.isHostUp) throw new VolumeError('unavailable', 'the volume host does not answer');
+      if (isWanted) pass.byPool.set(disk.pool, await this.#takeFull(disk, own, pass.byPool.get(disk.pool)));
+      pass.captured.push(disk.id);
+      return isWanted;
+    } catch (error) {
+      pass.isHostUp &&= !isHostDown(error);
+      if (!(await this.reportFailure(disk, error))) return true;
+      pass.failed.push(disk.id);
+      return false;
+    }
   }
 
   /**
@@ -173,7 +214,8 @@ export class Captures {
    */
   async drop(captures?: readonly Capture[]): Promise<void> {
     const { rows, log } = this.#parts;
-    const dropped = captures ?? (await this.#queue.run(() => listCaptures(rows)));
+    const { first, renewals } = this.#queues;
+    const dropped = captures ?? (await renewals.run(() => first.run(() => listCaptures(rows))));
     if (dropped.length > 0) await retryConflicts(() => this.#deleteRows(dropped));
     // After a failure, the next call finds the manifests again.
     this.#removeUnused().catch((error: unknown) => log.warn('a capture was not removed', { error }));

@@ -81,7 +81,10 @@ export class VolumeChanges {
 
   /** Like `round`, but covers every write before this call. Returns the ids of the disks that could not be captured. */
   async drain(writePoint: WritePoint): Promise<readonly string[]> {
-    const { failed } = await this.#parts.source.captures.takeMissing();
+    const { captures } = this.#parts.source;
+    // A capture that ends later would leave content to copy.
+    await captures.idle();
+    const { failed } = await captures.takeMissing();
     return [...failed, ...(await this.#refreshAll(() => true, writePoint))];
   }
 
