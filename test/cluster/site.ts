@@ -5,6 +5,7 @@ import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { initRepository } from '../../src/backup/repository/folder.ts';
 import { createSealFile } from '../../src/engine/seal/file.ts';
 import { Checker, findLeader, until } from '../../tools/cluster/checker.ts';
 import { Client } from '../../tools/cluster/client.ts';
@@ -72,7 +73,7 @@ export type SiteNode = SiteServer & { readonly link: Link };
 
 export type Site = Awaited<ReturnType<typeof startSite>>;
 
-export async function startSite(started: AsyncDisposableStack, diskSize: string) {
+export async function startSite(started: AsyncDisposableStack, diskSize: string, hasRepository: boolean) {
   const folder = mkdtempSync(join(tmpdir(), 'lockholm-site-'));
   started.defer(() => rmSync(folder, { recursive: true, force: true }));
   chmodSync(folder, 0o711);
@@ -90,6 +91,10 @@ export async function startSite(started: AsyncDisposableStack, diskSize: string)
   const [seal, objects, port] = [join(folder, 'seal'), store.newPrefix(), await reservePorts()];
   createSealFile(seal);
   const common = [STORE_SIZE, '--seal', seal, '--objects', objects.url, ...bucketFlags('objects', objects)];
+  if (hasRepository) {
+    await initRepository(join(folder, 'repository'), 'repo');
+    common.push('--backup', join(folder, 'repository'));
+  }
   const nodes = await Array.fromAsync([0, 1], async (i): Promise<SiteNode> => {
     const link = new Link(() => primary.port);
     const url = first.url.replace(`:${first.port}/`, `:${await link.listen()}/`);

@@ -1,7 +1,8 @@
 /**
  * The table of docs/operate/ordinary-events.md. Each event happens under load, to one long-lived server and to one
  * long-lived pair of nodes. Afterwards nothing acknowledged may be lost, stale or missing in the log, and every problem
- * must end without an operator. `npm run soak:events` repeats each event EVENT_ROUNDS times.
+ * must end without an operator. `npm run soak:events` repeats each event EVENT_ROUNDS times. With EVENT_REPOSITORY=1 the
+ * nodes have a backup repository too.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -86,7 +87,7 @@ describe('on one server', () => void testEvents(startMachine, (row) => row.serve
 
 describe('on two nodes', () => {
   const site = testEvents(
-    (started) => startSite(started, `${256 + 32 * ROUNDS}m`),
+    (started) => startSite(started, `${256 + 32 * ROUNDS}m`, process.env.EVENT_REPOSITORY === '1'),
     (row) => row.nodes,
   );
   test('calls are linearizable, although answers to commits are lost', () =>

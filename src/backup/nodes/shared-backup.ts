@@ -5,7 +5,6 @@ import { treeTable } from '../../platform/audit/tree-rows.ts';
 import { coalesceRuns } from '../../platform/database/coalesce-runs.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
 import { type ChangeEntry, StoreError } from '../../platform/database/contract.ts';
-import { LEASE_MS } from '../../platform/database/nodes.ts';
 import type { Stored } from '../../platform/database/rows-contract.ts';
 import { BackupError } from '../errors.ts';
 import { accessThrough, repositoryProcess } from '../repository/access.ts';
@@ -13,13 +12,12 @@ import type { Archive } from '../repository/archive.ts';
 import type { Point } from '../repository/point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import type { Backup, BackupState, BackupWriter } from '../write/backup.ts';
+import { LEADER_WAIT_MS } from '../write/continuous.ts';
 import { readHead, readOwnHead } from '../write/session.ts';
 import type { SharedBackupParts } from './leader-backup.ts';
 import { LeaderBackup, POLL_MS } from './leader-backup.ts';
 import { PROGRESS_ROW, PRUNE_ROW, type Progress, progressTable, pruneTable } from './records.ts';
 
-/** Calls wait for a leader this long, so that a change of leader ends no wait. */
-const SILENT_MS = 2 * LEASE_MS;
 /** A hung repository delays the start of a node by this much. */
 const CHECK_MS = 10_000;
 const FEED = 1000;
@@ -52,7 +50,7 @@ export class SharedBackup implements Backup {
   }
 
   get #isSilent(): boolean {
-    return performance.now() - this.#heard > SILENT_MS;
+    return performance.now() - this.#heard > LEADER_WAIT_MS;
   }
 
   get #isAvailable(): boolean {

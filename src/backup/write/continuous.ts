@@ -8,6 +8,7 @@ import { repeat } from '../../core/repeat.ts';
 import { TaskQueue } from '../../core/task-queue.ts';
 import { coalesceRuns } from '../../platform/database/coalesce-runs.ts';
 import type { Term } from '../../platform/database/leader.ts';
+import { LEASE_MS } from '../../platform/database/nodes.ts';
 import type { CallProcess } from '../../platform/processes/call-process.ts';
 import { BackupError } from '../errors.ts';
 import { accessThrough, repositoryProcess } from '../repository/access.ts';
@@ -23,6 +24,11 @@ const MAINTAIN_EVERY_MS = 600_000;
 const RETRY_MS = 1000;
 /** Calls and removals stop waiting after this long without progress. */
 const STALL_MS = 5000;
+/**
+ * The calls of nodes wait this long for a leader that is silent or slow, so that a change of leader ends no wait. In a rollout
+ * the new leader also gets the calls of the old one, and first reads the journal's last segment. That is not an outage.
+ */
+export const LEADER_WAIT_MS = 2 * LEASE_MS;
 const POLL_MS = 250;
 
 export interface ContinuousParts extends SessionParts {
@@ -138,7 +144,8 @@ export class ContinuousBackup implements Backup {
 
   /** Returns whether all commits so far have become durable in the repository. */
   async save(): Promise<boolean> {
-    const isSaved = await this.#wait(this.#writePoint);
+    const idleMs = this.#parts.source.isNode ? LEADER_WAIT_MS : STALL_MS;
+    const isSaved = await this.#wait(this.#writePoint, { idleMs });
     if (!isSaved && this.#isAvailable)
       this.#report('a point is waiting for the database, an engine or an HSM');
     return isSaved;
@@ -162,7 +169,7 @@ export class ContinuousBackup implements Backup {
 
   /** See `BackupView.mayRemove`. */
   async mayRemove(): Promise<boolean> {
-    await this.#wait(async () => (await this.#open()).writer.copied(), true);
+    await this.#wait(async () => (await this.#open()).writer.copied(), { needsSpace: true });
     // A later state may need what is in a bucket or on a host. Local files can go, so that a full disk can be freed.
     const { bucket, isNode } = this.#parts.source;
     if (this.#session === undefined && (isNode || bucket !== undefined)) return false;
@@ -313,14 +320,17 @@ export class ContinuousBackup implements Backup {
     this.#failure = problem;
   }
 
-  /** Returns whether the work succeeded before the wait was given up. */
-  async #wait(work: () => Promise<unknown>, needsSpace = false): Promise<boolean> {
+  /** Returns whether the work succeeded before the wait was given up. `idleMs` limits the time in which it does not use the repository. */
+  async #wait(
+    work: () => Promise<unknown>,
+    { needsSpace = false, idleMs = STALL_MS } = {},
+  ): Promise<boolean> {
     if (!this.#isAvailable) return false;
     const began = performance.now();
     const { promise, resolve } = Promise.withResolvers<boolean>();
     const check = (isFull: boolean): void => {
       const idle = performance.now() - Math.max(began, this.#child.lastProgress);
-      if (!this.#isAvailable || idle > STALL_MS || (needsSpace && isFull)) resolve(false);
+      if (!this.#isAvailable || idle > idleMs || (needsSpace && isFull)) resolve(false);
     };
     this.#waits.add(check);
     work().then(
