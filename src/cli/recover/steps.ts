@@ -45,10 +45,14 @@ export async function findSteps(
 
 /** The status names only what the last attempt to sign has found. */
 async function findProblems(data: string) {
-  await callOperator(data, 'CreateCheckpoint', {}).catch((error: unknown) => {
-    if (!(error instanceof OperatorFailure)) throw error;
-  });
-  return (await callOperator(data, 'GetStatus', {})).Problems;
+  const failure = await callOperator(data, 'CreateCheckpoint', {}).then(
+    () => undefined,
+    (error: unknown) => (error instanceof OperatorFailure ? error : Promise.reject(error)),
+  );
+  const { Problems } = await callOperator(data, 'GetStatus', {});
+  if (failure?.code !== 'CheckpointDelayedException') return Problems;
+  printNotice(`${failure.message} A new log would not help. Signing resumes when that cause has ended.`);
+  return Problems.filter(({ Kind }) => Kind !== 'CheckpointFailing');
 }
 
 const claimBucket = (data: string, url: string): Step => ({

@@ -1,5 +1,6 @@
 /** The operator's calls for the tree and its checkpoints. */
-import { ServiceError } from '../../core/errors.ts';
+import { messageOf, ServiceError } from '../../core/errors.ts';
+import { isOutage } from '../../core/outage.ts';
 import { TlogError } from '../../core/tlog/merkle.ts';
 import type { PublishedCheckpoint } from '../../platform/audit/log-tree.ts';
 import { tileId, treeTable } from '../../platform/audit/tree-rows.ts';
@@ -69,6 +70,11 @@ export const treeOperations = (tree: ServerTree, rows: Rows) => [
     audit: [],
     run: () =>
       tree.publish(0).then(describeCheckpoint, (error: unknown) => {
+        if (isOutage(error))
+          throw new ServiceError(
+            'CheckpointDelayedException',
+            `No checkpoint was signed: ${messageOf(error)}.`,
+          );
         if (!(error instanceof TlogError || error instanceof StoreError)) throw error;
         const message = `No checkpoint was signed: ${error.message}. See docs/operate/verify-log.md.`;
         throw new ServiceError('CheckpointFailedException', message);
