@@ -177,8 +177,13 @@ function jobsText({ Jobs }: Status): readonly string[] {
     : '';
   const running = `${Jobs.Running} running${failing}`;
   const delay = `object locks from before the server was off end ${Jobs.LockDelayHours} hours late, unless you run lockholm clock acknowledge`;
-  if (Jobs.Clock === 'trusted') return Jobs.LockDelayHours ? [running, delay] : [running];
   const waiting = Jobs.Held.length > 0 ? [`WAITING: ${Jobs.Held.join(', ')}`] : [];
+  if (Jobs.Clock === 'trusted')
+    return [
+      running,
+      ...waiting.map((line) => `${line}, until the backup repository answers`),
+      ...(Jobs.LockDelayHours ? [delay] : []),
+    ];
   return [
     running,
     ...waiting,
