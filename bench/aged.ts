@@ -127,8 +127,10 @@ async function measureStep(
 }
 
 async function rotateDomainKey(): Promise<void> {
-  await callOperator(data, 'RotateDomainKey', {});
-  while ((await callOperator(data, 'DescribeDomain', {})).Rotation !== undefined) await delay(500);
+  const isRotating = async () => (await callOperator(data, 'DescribeDomain', {})).Rotation !== undefined;
+  if (await isRotating()) console.error('Continuing the rotation of an interrupted run.');
+  else await callOperator(data, 'RotateDomainKey', {});
+  while (await isRotating()) await delay(500);
 }
 
 /** Deleting imported material erases it before the call is answered, as the deletion of a key does days later. */

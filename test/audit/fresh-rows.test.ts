@@ -9,7 +9,7 @@ import { FreshRows } from '../../src/platform/audit/fresh-rows/fresh-rows.ts';
 import { ABSENT, keyOf, StateMap, stateOf } from '../../src/platform/audit/fresh-rows/state-map.ts';
 import { lockholmEvent } from '../../src/platform/audit/lockholm-event.ts';
 import { ignoreConflict } from '../../src/platform/database/conflict.ts';
-import { type Store, StoreError } from '../../src/platform/database/contract.ts';
+import { type Row, type Store, StoreError } from '../../src/platform/database/contract.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import type { MacFacts, RowAuthenticator } from '../../src/platform/database/rows-contract.ts';
 import { scanAll } from '../../src/platform/database/scan-all.ts';
@@ -85,10 +85,12 @@ test('the map of states agrees with a plain map while its pages split and empty'
   const [states, model] = [new StateMap(), new Map<string, string>()];
   for (let i = 0; i < 9000; i++) model.set(String(randomInt(5000)), `s${i}`);
   for (const [key, state] of model) states.set(key, state);
+  const [copy, before] = [states.copy(), new Map(model)];
   for (const key of model.keys().filter((one) => one < '4')) {
     states.set(key, ABSENT);
     model.delete(key);
   }
+  assert.deepEqual(new Map(copy.keysFrom('').map((key) => [key, copy.get(key)])), before);
   assert.deepEqual([...states.keysFrom('')], [...model.keys()].sort());
   for (let i = 0; i < 5000; i++) assert.equal(states.get(String(i)), model.get(String(i)) ?? ABSENT);
 });
@@ -137,6 +139,21 @@ test('a row that is put back just after its commit is refused', async (t) => {
   await rows.commit(table.delete(stored));
   await store.commit({ put: [row] });
   await assert.rejects(rows.scan(table, '', { limit: 1 }), /is revived/);
+});
+
+test('a store cannot slip a row that was just deleted into another page', async (t) => {
+  const { store, start } = await setUp(t);
+  const page: Row[] = [];
+  const { fresh, rows } = await start({
+    ...store,
+    scan: async (name, ...range) => (name === table.name ? page : store.scan(name, ...range)),
+  });
+  await rows.commit(table.insert('a', {}));
+  await fresh.log.catchUp();
+  page.push((await store.get(table.name, 'a')) ?? assert.fail());
+  await rows.commit(table.delete((await rows.get(table, 'a')) ?? assert.fail()));
+  await assert.rejects(rows.scan(table, '', { limit: 9, after: 'a' }), /not asked for/);
+  await assert.rejects(rows.scan(table, 'b', { limit: 9 }), /not asked for/);
 });
 
 test('only a read that covers a changed row waits for the journal', async (t) => {

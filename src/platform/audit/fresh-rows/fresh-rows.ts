@@ -199,12 +199,15 @@ export class FreshRows {
     const start = keyOf({ table, id: prefix });
     const after = options.after === undefined ? '' : `${keyOf({ table, id: options.after })}\0`;
     return {
-      isBehind: () => this.log.isRangeBehind(table, prefix),
+      isBehind: () => this.log.isRangeBehind(table, prefix, after),
       rows: () => this.#parts.store.scan(table, prefix, options),
       covered: (rows) => {
         const last = rows[options.limit - 1];
         const end = last && keyOf(last);
         const keys = rows.filter(this.#isDeciding).map(keyOf);
+        // The states of other rows may be behind, and would vouch for an old one.
+        if (keys.some((key) => key < after || !key.startsWith(start)))
+          throw new RowError(`the store has returned rows of ${table} that were not asked for`);
         for (const key of this.log.states.keysFrom(after > start ? after : start)) {
           if (!key.startsWith(start) || (end !== undefined && key > end)) break;
           keys.push(key);

@@ -132,10 +132,13 @@ export class RowLog {
     return this.#behind.has(keyOf({ table, id })) || this.#behind.has(keyOf({ table, id: '' }));
   }
 
-  /** Returns whether any row whose id begins with `prefix` may have changed. */
-  isRangeBehind(table: TableName, prefix: string): boolean {
+  /** Returns whether any row whose id begins with `prefix`, and whose key is not before `first`, may have changed. */
+  isRangeBehind(table: TableName, prefix: string, first: string): boolean {
     const start = keyOf({ table, id: prefix });
-    return this.isBehind({ table, id: '' }) || this.#behind.keys().some((key) => key.startsWith(start));
+    return (
+      this.isBehind({ table, id: '' }) ||
+      this.#behind.keys().some((key) => key >= first && key.startsWith(start))
+    );
   }
 
   /** Resolves when `states` reflects each commit that the store has shown so far. */
