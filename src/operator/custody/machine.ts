@@ -115,7 +115,9 @@ async function listCopies(rows: Rows, data: string): Promise<readonly BackupReco
     if (cluster.elsewhere === undefined)
       hsmImages[cluster.id] =
         cluster.start === 'unattended' || backups.some(({ holds }) => holds?.hsmImages?.[cluster.id]);
-  const domainKeys = [...new Set(backups.flatMap(({ holds }) => holds?.domainKeys ?? []))];
+  // Pruning removes the earlier ids from the records, but not their keys from this folder.
+  const highest = Math.max(0, ...new Set(backups.flatMap(({ holds }) => holds?.domainKeys ?? [])));
+  const domainKeys = Array.from({ length: highest }, (_, i) => i + 1);
   const times = { created, ...(completed !== undefined && { completed }) };
   return [
     ...backups,
