@@ -341,7 +341,8 @@ groups:
         annotations:
           summary: Nothing is deleted from the bucket, because another copy of this server may need its content.
           description: A copy of this server has used the prefix, or the marker in the bucket is gone. Reads and writes are not
-            affected. If no other copy will ever run again, run `lockholm recover` on this server.
+            affected. If no other copy will ever run again, run `lockholm recover --claim-bucket` on this server. If it
+            has custodians, they must approve.
       - alert: LockholmReplicationAsynchronous
         expr: lockholm_problem{kind="ReplicationAsynchronous"} == 1
         for: 30m

@@ -31,7 +31,8 @@ export const s3Problems: Problems<Awaited<ReturnType<typeof startS3>>, undefined
         'Nothing is deleted from the bucket, because another copy of this server may need its content.',
       advice:
         'A copy of this server has used the prefix, or the marker in the bucket is gone. Reads ' +
-        'and writes are not affected. If no other copy will ever run again, run `lockholm recover` on this server.',
+        'and writes are not affected. If no other copy will ever run again, run `lockholm recover --claim-bucket` on ' +
+        'this server. If it has custodians, they must approve.',
       detect: ({ upkeep }) => upkeep?.dispute,
     },
   },
