@@ -43,7 +43,7 @@ export const collectDamage =
 export const changedPoints = (): BackupError =>
   new BackupError('unavailable', 'another process has changed its points');
 
-/** Another server has taken over the repository, so this one may lack revocations. */
+/** Another server has taken over the repository, so this one may lack revocations. A single server stores a hold. */
 export class ReplacedError extends BackupError {
   constructor(message: string) {
     super('behind', message);

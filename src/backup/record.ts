@@ -32,6 +32,8 @@ export interface BackupRecord {
   readonly onDataDisk?: boolean;
   /** The repository has had a point of this generation of the seal. It is absent before the first rotation. */
   readonly seal?: number;
+  /** The last timeline that has written to the repository, and its first point. It is absent until a restored server writes. */
+  readonly timeline?: Readonly<{ id: string; from: number }>;
   /** Names the store, if it is or was in a bucket. Its provider may keep whatever it was ever sent. */
   readonly provider?: string;
   readonly deleted?: Deletion;

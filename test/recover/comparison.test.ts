@@ -2,12 +2,14 @@
 import assert from 'node:assert/strict';
 import { mkdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { test } from 'node:test';
+import { ReplacedError } from '../../src/backup/errors.ts';
 import { refuseCopiedFolder } from '../../src/backup/recover/copied-folder.ts';
 import { writeCopy } from '../../src/backup/repository/copies.ts';
 import { guardRemovals } from '../../src/backup/repository/removals.ts';
-import { firstRetained } from '../../src/backup/repository/repository.ts';
+import { firstRetained, pointName } from '../../src/backup/repository/repository.ts';
 import { ContinuousBackup, type ContinuousParts } from '../../src/backup/write/continuous.ts';
-import { openSession } from '../../src/backup/write/session.ts';
+import { PointWriter } from '../../src/backup/write/point-writer.ts';
+import { openSession, readOwnHead } from '../../src/backup/write/session.ts';
 import { DAY_MS } from '../../src/core/clock.ts';
 import { nodePath, storePath } from '../../src/platform/files/data-files.ts';
 import { ClockGuard } from '../../src/platform/jobs/clock-guard.ts';
@@ -105,4 +107,34 @@ test('a copy elsewhere that runs for a week leaves the last point of the origina
   assert.deepEqual((await restore(stopped)).losses, []);
   await runForDay();
   assert.ok((await firstRetained(folder)) > 1);
+});
+
+test('a restored server is replaced by its successor, but not by a point from before its own or from elsewhere', async (t) => {
+  const { source, rows, folder, file, open, change } = await setUp(t);
+  const { pruner, writer } = await open();
+  await writer.write(false);
+  await writer.copied();
+  const parts = {
+    source: { ...source, rows, timeline: () => 'restored' },
+    path: file('.'),
+    days: () => 7,
+    guard: { check: async () => undefined },
+    continues: ignore,
+  };
+  const own = await openSession({ ...parts, continues: () => writer.head?.hash }, pruner.repository, ignore);
+  await change();
+  await own.writer.write(false);
+  await own.writer.copied();
+  await change();
+  await (await open()).save(false);
+  await assert.rejects(readOwnHead(folder, parts), ReplacedError);
+  await assert.rejects(own.writer.checkNotReplaced(), ReplacedError);
+  const elsewhere = new PointWriter({
+    ...{ source: parts.source, repository: pruner.repository, id: 'other', head: own.writer.head },
+    ...{ isLone: false, announce: async () => undefined, failed: ignore },
+  });
+  await assert.rejects(elsewhere.checkNotReplaced(), /belongs to another repository/);
+
+  for (const number of [2, 3]) await folder.remove(pointName(number));
+  await assert.rejects(readOwnHead(folder, parts), /check that --backup/);
 });

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { readyPath, recoveringPath, replaceData } from '../../src/backup/recover/replace-data.ts';
+import { isHeld } from '../../src/backup/recover/stored-hold.ts';
 import { initRepository } from '../../src/backup/repository/folder.ts';
 import { callOperator, callUnchecked } from '../../src/cli/operator-client.ts';
 import { Client } from '../../tools/cluster/client.ts';
@@ -86,9 +87,16 @@ test('a new repository does not end the hold, and keeping the state suspends all
   await assert.rejects(start(), /was found behind its backup repository/);
   const kept = await lockholm(['recover', '--keep', '--yes', '--data', data]);
   assert.equal(kept.code, 0, kept.stderr);
-  await start();
+  const server = await start();
   const { SuspendedAccounts } = await callOperator(data, 'PromoteServer', { UpToDate: false });
   assert.deepEqual(SuspendedAccounts, ['000000000000']);
+
+  await server.stop();
+  await assert.rejects(
+    startProcess({ data, args: ['--backup', join(folder, 'repository')] }).then((wrong) => wrong.stop()),
+    /check that --backup/,
+  );
+  assert.ok(!isHeld(data), 'a start with the former repository stores no hold');
 });
 
 test('if it has made changes of its own meanwhile, the accounts stay suspended', async () => {

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
+import { isHeld } from '../../src/backup/recover/stored-hold.ts';
 import { ArchiveWriter, openArchive } from '../../src/backup/repository/archive.ts';
 import { folderRepository } from '../../src/backup/repository/folder.ts';
 import type { Point } from '../../src/backup/repository/point.ts';
@@ -66,6 +67,7 @@ test('a replaced server stops, although its successor has rotated the seal, but 
   await callUnchecked(successor.data, 'PruneBackup', {});
   await successor.stop();
   await refusesToStart(site);
+  assert.ok(isHeld(site.path('data')));
 });
 
 test('a server that was replaced in the middle of its rotation stops', async (t) => {
@@ -77,6 +79,7 @@ test('a server that was replaced in the middle of its rotation stops', async (t)
   await successor.stop();
   await beginRotation(site.path('seal'));
   await refusesToStart(site);
+  assert.ok(!isHeld(site.path('data')), 'a point that could be forged stores no hold');
 });
 
 test('a copy of the seal from the middle of a rotation opens later backups, with their unattended HSMs', async () => {

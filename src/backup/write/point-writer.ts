@@ -306,8 +306,12 @@ export class PointWriter {
     const { repository, source } = this.#parts;
     const name = pointName(number);
     if ((await repository.size(name)) === undefined) return;
-    if ((await openAuthentic<Point>(repository, name, source)).summary.timeline !== timeline)
-      throw new ReplacedError(`${name} was written by another process, which has replaced this server`);
+    const { summary } = await openAuthentic<Point>(repository, name, source);
+    if (summary.timeline === timeline) return;
+    // It takes no seal to copy a point from a former repository, so that must not cause a lasting hold.
+    if (summary.repository !== this.#parts.id)
+      throw new BackupError('behind', `${name} belongs to another repository: check --backup`);
+    throw new ReplacedError(`${name} was written by another process, which has replaced this server`);
   }
 
   async #publish(archive: ArchiveWriter, point: Point): Promise<Archive<Point>> {

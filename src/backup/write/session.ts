@@ -41,6 +41,27 @@ const RETRY_SNAPSHOT_MS = 3_600_000;
 const examplesOf = ({ lostRows }: Pick<KnownSnapshot, 'lostRows'> = {}): string =>
   lostRows ? ` (${printable(lostRows.join(', '))})` : '';
 
+// These two are not a ReplacedError, because neither a wrong setting nor a forger may cause a lasting hold.
+const otherHistory = (finding: string): BackupError =>
+  new BackupError(
+    'behind',
+    `${finding} That point belongs to another history: check that --backup names this server's current repository`,
+  );
+const unprovenSuccessor = (name: string): BackupError =>
+  new BackupError(
+    'behind',
+    `${name} cannot be authenticated. Check that --backup names this server's current repository. If it does, ` +
+      'either another server has replaced this one, or the point was forged and this server needs a new repository',
+  );
+
+/** Whether this server's timeline had begun to write to the repository by this point. Only then can a successor have written it. */
+async function hasWritten(id: string, number: number, source: BackupSource): Promise<boolean> {
+  const record = await getBackup(source.rows, id);
+  if (record === undefined) return false;
+  const { timeline = { id: '', from: 1 } } = record.value;
+  return timeline.id === source.timeline() && timeline.from <= number;
+}
+
 /** Returns the id of a repository and its newest point. Writes nothing. */
 export async function readHead(repository: Repository, source: BackupSource) {
   const { id } = await readIdentity(repository);
@@ -55,7 +76,9 @@ export async function readHead(repository: Repository, source: BackupSource) {
     id,
     head: await openAuthentic<Point>(repository, name, source).catch(async (error: unknown) => {
       if (error instanceof BackupError && error.code === 'damaged' && (await awaitsNewSeal(id, source)))
-        throw new ReplacedError(`Another server has replaced this one, and has written ${name}`);
+        throw unprovenSuccessor(name);
+      if (error instanceof ReplacedError && !(await hasWritten(id, pointNumberOf(name), source)))
+        throw otherHistory(`${name} was written after a rotation of the seal by another server.`);
       throw error;
     }),
   };
@@ -126,14 +149,18 @@ export async function readOwnHead(repository: Repository, parts: SessionParts) {
       'it is a lone snapshot, which pruning would erase: create a repository with lockholm backup init',
     );
   if (head === undefined || (await isOwnPast(repository, head, parts))) return { id, head };
-  if (isOfEarlierSeal(head.summary, source) && !(await awaitsNewSeal(id, source)))
+  if (isOfEarlierSeal(head.summary, source)) {
+    if (await awaitsNewSeal(id, source)) throw unprovenSuccessor(head.name);
     throw new BackupError('damaged', `${head.name} was written by another server: use a new repository`);
+  }
+  // From here on the point is authentic, unlike `id`.
   const behind = behindText(path, head.summary);
-  if (head.summary.timeline === source.timeline() && !isOfEarlierSeal(head.summary, source))
+  if (head.summary.timeline === source.timeline())
     throw new RolledBackError(`${behind} Its data was put back, or it is a copy.`, {
       hash: head.hash,
       number: head.summary.number,
     });
+  if (!(await hasWritten(head.summary.repository, head.summary.number, source))) throw otherHistory(behind);
   throw new ReplacedError(
     `${behind} Another server has replaced it. Restore the repository; to keep this state instead, run lockholm recover --keep, and give it a new repository`,
   );
@@ -162,6 +189,7 @@ export async function openSession(
     updateBackup(source.rows, id, (known) => {
       const { seal = 1 } = writer.head?.summary ?? {};
       const { deleted: _, ...record } = known ?? { id, created: snapshots[0]?.time ?? point.time };
+      const isNewTimeline = point.timeline !== (known?.timeline?.id ?? '');
       return withPoint(
         {
           ...record,
@@ -172,6 +200,7 @@ export async function openSession(
           days: days(),
           ...provider,
           ...(seal > 1 && { seal }),
+          ...(isNewTimeline && { timeline: { id: point.timeline, from: point.number } }),
         },
         point,
       );
