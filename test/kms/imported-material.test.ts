@@ -4,6 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
+import { jobTable } from '../../src/platform/jobs/job-record.ts';
 import { startKms, type TestKms } from '../support/kms.ts';
 import { needsOneServer } from '../support/one-server.ts';
 import { FOREVER, importing, NEW } from './importing.ts';
@@ -27,6 +28,20 @@ const {
   lineage,
   rowsOf,
 } = importing(() => kms);
+
+test('a reimport replaces the timer of the expiry, and a deletion removes it', async () => {
+  const { KeyId } = await emptyKey();
+  const material = randomBytes(32);
+  const dates = async () =>
+    (await kms.rows.scan(jobTable, 'expire-key-material/', { limit: 1000 })).flatMap(({ value }) =>
+      value.id === KeyId ? value.due : [],
+    );
+  for (const days of [100, 200])
+    await importInto(KeyId, material, { ValidTo: kms.clock.time + days * DAY_MS });
+  assert.deepEqual(await dates(), [kms.clock.time + 200 * DAY_MS]);
+  await kms.call('DeleteImportedKeyMaterial', { KeyId });
+  assert.deepEqual(await dates(), []);
+});
 
 test('deleting material takes effect immediately, and only the same material restores the key', async () => {
   const { KeyId, Arn } = await emptyKey();

@@ -193,14 +193,22 @@ test('after its deletion date, a key is not found and its token is erased, but i
 const timersOf = async (kind: string, keyId: string) =>
   (await kms.rows.scan(jobTable, `${kind}/`, { limit: 1000 })).filter(({ value }) => value.id === keyId);
 
-test('an account pays for each timer that EnableKeyRotation leaves', async () => {
+test('an account pays for one timer of rotation, until it disables the rotation or the key is destroyed', async () => {
   const { KeyId } = await newKey();
-  for (let i = 0; i < 2; i++) await kms.call('EnableKeyRotation', { KeyId });
+  for (const RotationPeriodInDays of [100, 200, 200])
+    await kms.call('EnableKeyRotation', { KeyId, RotationPeriodInDays });
   const refunds = (await timersOf('rotate-key', KeyId)).flatMap((timer) => entriesOf(jobTable.delete(timer)));
   assert.deepEqual(
     refunds.map(({ account }) => account),
-    [ACCOUNT, ACCOUNT],
+    [ACCOUNT],
   );
+  await kms.call('DisableKeyRotation', { KeyId });
+  assert.deepEqual(await timersOf('rotate-key', KeyId), []);
+  await kms.call('EnableKeyRotation', { KeyId });
+  await kms.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
+  await pass(8);
+  await kms.runJobs();
+  assert.deepEqual(await timersOf('rotate-key', KeyId), []);
 });
 
 test('a cancelled deletion destroys nothing when its date comes', async () => {

@@ -289,3 +289,15 @@ test('cancelling the deletion of a replica keeps the timer of another with the s
     [THIRD],
   );
 });
+
+test('the timer of rotation moves to the new primary key', async () => {
+  const { KeyId } = (await call(HOME, 'CreateKey', { MultiRegion: true })).KeyMetadata;
+  await call(HOME, 'ReplicateKey', { KeyId, ReplicaRegion: OTHER });
+  await call(HOME, 'EnableKeyRotation', { KeyId });
+  await call(HOME, 'UpdatePrimaryRegion', { KeyId, PrimaryRegion: OTHER });
+  const timers = await kms.rows.scan(jobTable, 'rotate-key/', { limit: 1000 });
+  assert.deepEqual(
+    timers.filter(({ value }) => value.id === KeyId).map(({ value }) => value.payload.region),
+    [OTHER],
+  );
+});

@@ -62,7 +62,11 @@ export async function destroyWhenDue(timer: KeyTimer, now: number, kms: Kms): Pr
   const importKeys = await kms.importKeys.dropAll(key);
   const aliases = (await kms.aliases.allOfKey(key, key.id)).map((alias) => dropAlias(key, alias));
   const grants = await kms.grants.dropAll(key);
-  const dropKey = joinChanges(keyTable.delete(stored), await releaseExternalKey(kms.rows, key));
+  const dropKey = joinChanges(
+    keyTable.delete(stored),
+    await releaseExternalKey(kms.rows, key),
+    await kms.timers.cancelRotation(kms.rows, key, event.time),
+  );
   const related = await detachFromRelatedKeys(key, event.time, kms);
   await kms.events.commit(joinChanges(dropKey, grants, importKeys, related, ...materials, ...aliases), {
     ...event,

@@ -32,7 +32,8 @@ export async function dropMaterial(
   // If no HSM or device could erase the key, a job does so later.
   const isLeft = handle?.backend === 'hsm' && erasure === undefined;
   const retry = isLeft ? kms.timers.dropOrphanAt(handle.store, key.value.id, when.time + RETRY_MS) : {};
-  return joinChanges(deletion, retry, await recordDestroyed(kms.rows, key, id, why, when, erasure));
+  const expiry = await kms.timers.cancelExpiry(kms.rows, key.value, id, when.time);
+  return joinChanges(deletion, retry, expiry, await recordDestroyed(kms.rows, key, id, why, when, erasure));
 }
 
 /** Like `dropMaterial`, for imported material of a key that continues to exist. The change also updates the key. */

@@ -61,6 +61,11 @@ export type Timers = typeof timers;
 export const timers = {
   /** Schedules a check of whether the key's rotation is due. */
   rotateAt: (key: KeyRecord, due: number) => schedule('rotate-key', key.id, ofKey(key), due, key.account),
+  /** Removes the timer of the key's next rotation, if it has one. */
+  cancelRotation(rows: Rows, key: KeyRecord, now: number) {
+    const due = key.rotation.enabled ? key.rotation.next : now;
+    return unschedule(rows, { kind: 'rotate-key', id: key.id, payload: ofKey(key), due }, now);
+  },
   /** Schedules the key's destruction, which happens only if its deletion is still pending. */
   destroyAt: (key: KeyRecord, due: number) => schedule(DESTROY, key.id, ofKey(key), due),
   /** Removes the timer of the key's deletion date, if it has one. */
@@ -69,6 +74,11 @@ export const timers = {
   /** Schedules a check of whether imported material has expired. */
   expireAt: (key: KeyRecord, materialId: string, due: number) =>
     schedule(EXPIRE, key.id, { ...ofKey(key), materialId }, due, key.account),
+  /** Removes the timer of the material's expiry, if it has one. */
+  cancelExpiry(rows: Rows, key: KeyRecord, materialId: string, now: number) {
+    const due = key.materials.find(({ id }) => id === materialId)?.imported?.validTo ?? now;
+    return unschedule(rows, { kind: EXPIRE, id: key.id, payload: { ...ofKey(key), materialId }, due }, now);
+  },
   /** Schedules the erasure of an import key. */
   dropImportKeyAt: (key: KeyRecord, publicKeyHash: string, due: number) =>
     schedule('drop-import-key', key.id, { ...ofKey(key), publicKeyHash }, due),

@@ -1,3 +1,4 @@
+import { joinChanges } from '../../../platform/database/table.ts';
 import { onKey } from '../handler.ts';
 import { replaceWithRelatedKeys } from '../related-keys.ts';
 
@@ -11,7 +12,9 @@ export const disableKeyRotation = onKey('DisableKeyRotation', {
   readOnly: false,
   audit: ['KeyId'],
   async run(_input, call, key, kms) {
+    if (!key.value.rotation.enabled) return;
     const rotation = { ...key.value.rotation, enabled: false };
-    if (key.value.rotation.enabled) await call.commit(await replaceWithRelatedKeys(key, { rotation }, kms));
+    const timer = await kms.timers.cancelRotation(kms.rows, key.value, call.time);
+    await call.commit(joinChanges(await replaceWithRelatedKeys(key, { rotation }, kms), timer));
   },
 });

@@ -19,7 +19,11 @@ export const enableKeyRotation = onKey('EnableKeyRotation', {
     const next = rotationDue(call.time, periodInDays);
     const rotation = { enabled: true, periodInDays, next };
     await call.commit(
-      joinChanges(await replaceWithRelatedKeys(key, { rotation }, kms), kms.timers.rotateAt(key.value, next)),
+      joinChanges(
+        await replaceWithRelatedKeys(key, { rotation }, kms),
+        await kms.timers.cancelRotation(kms.rows, key.value, call.time),
+        kms.timers.rotateAt(key.value, next),
+      ),
     );
   },
 });

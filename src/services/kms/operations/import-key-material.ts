@@ -56,6 +56,7 @@ export const importKeyMaterial = onKey('ImportKeyMaterial', {
         await putImported(key, made, kms),
         spend,
         await recordImported(kms.rows, stored, made, arrival.record, arrival.holders, call),
+        await kms.timers.cancelExpiry(kms.rows, key, id, call.time),
         validTo === undefined ? {} : kms.timers.expireAt(key, id, validTo),
         kms.timers.eraseAt(call.time),
       ),

@@ -44,8 +44,9 @@ export const updatePrimaryRegion = custom('UpdatePrimaryRegion', {
     requireKey(replica, rule, undefined, call);
     const regions = withPrimary(regionsOf(key), replica.value.region);
     const { rotation } = key;
+    const oldTimer = await kms.timers.cancelRotation(kms.rows, key, call.time);
     const timer = rotation.enabled ? kms.timers.rotateAt(replica.value, rotation.next) : {};
-    await call.commit(joinChanges(await replaceWithRelatedKeys(primary, { regions }, kms), timer));
+    await call.commit(joinChanges(await replaceWithRelatedKeys(primary, { regions }, kms), oldTimer, timer));
   },
 });
 
