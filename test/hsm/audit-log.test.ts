@@ -168,8 +168,23 @@ test("the growth of the keys' file uses up the same allowance, but its earlier s
   const keys = { size: 2 ** 30 };
   log.setRationed(true, keys);
   assert.deepEqual([log.write('LOGIN'), log.write('LOGIN')], [1, 2]);
-  keys.size += 2 ** 21;
-  log.setRationed(true, keys);
-  assert.equal(log.write('LOGIN'), 3);
+  for (let i = 0; i < 5; i++) {
+    keys.size += 250_000;
+    log.setRationed(true, keys);
+    log.write('LOGIN');
+  }
   assert.throws(() => log.write('LOGIN'), { code: 'full' });
+});
+
+test('a large rewrite on a low disk stops further rewrites, but no login, revocation or deletion', () => {
+  const log = new AuditLog(opened('').fd);
+  log.signWith(() => Buffer.alloc(64));
+  const keys = { size: 0 };
+  log.setRationed(true, keys);
+  for (const opcode of ['REPLACE_UNLOCK_CODE', 'CONFIRM_UNLOCK_CODE'] as const) {
+    log.write(opcode);
+    keys.size += 20 * 2 ** 20;
+    assert.throws(() => log.write('SET_MODE'), { code: 'full' });
+  }
+  for (const opcode of ['LOGIN', 'UNSHARE_KEY', 'DELETE_KEY'] as const) log.write(opcode);
 });

@@ -27,6 +27,15 @@ const MAX_READ = 512 * 1024;
 const STEP = 64;
 /** The bytes that an HSM may add to its files on a disk that is nearly full: 1 MiB a day. */
 const RATION = { burst: 2 ** 20, perSecond: 2 ** 20 / 86_400 };
+/** The most of the ration that one growth of the keys' file takes, so that users can still log in after a rewrite. */
+const MAX_GROWTH = RATION.burst / 4;
+/** These append all keys again. So does the confirmation of an unlock code, but only once, and it revokes the former. */
+const REWRITING: readonly Opcode[] = [
+  'REPLACE_UNLOCK_CODE',
+  'REPLACE_CLUSTER_KEY',
+  'RENEW_CERTIFICATE',
+  'SET_MODE',
+];
 
 /** Appends and reads entries, which are numbered from 1. All I/O is synchronous. */
 export class AuditLog {
@@ -36,6 +45,8 @@ export class AuditLog {
   readonly #offsets: number[] = [];
   readonly #uses = new Map<string, number>();
   readonly #ration = new TokenBucket(RATION);
+  /** Pays for the whole growth of the keys' file. Its debt refuses only further rewrites. */
+  readonly #rewrites = new TokenBucket(RATION);
   /** Present while the log is rationed. `counted` is the size of the keys' file up to which the ration was spent. */
   #rationed: { readonly keys: Pick<StoreFile, 'size'>; counted: number } | undefined;
   #lines = 0;
@@ -94,7 +105,7 @@ export class AuditLog {
     const sequence = this.#lines + 1;
     const entry = { sequence, boot: this.boot, time: Date.now(), opcode, result, ...facts };
     const line = Buffer.from(`${auditLine({ ...entry, previous: this.#previous }, this.#sign)}\n`);
-    if (!needsNoKey(opcode)) this.#spendRation(line.length);
+    if (!needsNoKey(opcode)) this.#spendRation(opcode, line.length);
     this.file.write(this.#end, line);
     this.#count(line.subarray(0, -1));
     return sequence;
@@ -134,13 +145,16 @@ export class AuditLog {
     return lines.slice(skip, skip + Math.min(limit, MAX_LINES));
   }
 
-  #spendRation(bytes: number): void {
+  #spendRation(opcode: Opcode, bytes: number): void {
     if (this.#rationed === undefined) return;
     const now = performance.now();
     if (this.#ration.waitMs(now) > 0) throw diskFull();
     const { keys, counted } = this.#rationed;
     this.#rationed.counted = keys.size;
-    this.#ration.spend(bytes + Math.max(0, keys.size - counted), now);
+    const growth = Math.max(0, keys.size - counted);
+    this.#ration.spend(bytes + Math.min(growth, MAX_GROWTH), now);
+    this.#rewrites.spend(growth, now);
+    if (REWRITING.includes(opcode) && this.#rewrites.waitMs(now) > 0) throw diskFull();
   }
 
   #replay(line: Buffer): void {
