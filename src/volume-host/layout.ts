@@ -22,4 +22,4 @@ export const CAPTURES_FOLDER = 'volume-captures';
 /** Only the data folder of `lockholm volume-host` has this file. */
 export const hostIdPath = (data: string): string => join(volumesPath(data), 'host.id');
 
-export const VOLUME_HOST: HostKind = { command: 'volume-host', noun: 'volume', version: 1 };
+export const VOLUME_HOST: HostKind = { command: 'volume-host', noun: 'volume', version: 2 };

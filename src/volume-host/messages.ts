@@ -35,7 +35,7 @@ const key = optional(bytes);
 /** The block index at which to continue; absent at the end. */
 const next = optional(u32);
 /**
- * The account that pays for an image's new blocks. If the default share applies to it, `otherBytes` is what else it
+ * The account that pays for an image's map and new blocks. If the default share applies to it, `otherBytes` is what else it
  * holds on the host's disk. Blocks without a writer, such as a restore's, are neither counted nor limited.
  */
 const writer = struct({ account: id, otherBytes: optional(u64) });
@@ -51,7 +51,11 @@ export const toVolumeHost = {
    * Creates an image that shares the pool and present content of `source`, which may be in use. It needs no key. `size`
    * defaults to that of the source, and cannot be less. If `id` exists, nothing changes.
    */
-  clone: define(2, struct({ id, source: id, frozen: flag, size: optional(u64) }), empty),
+  clone: define(
+    2,
+    struct({ id, source: id, frozen: flag, size: optional(u64), writer: optional(writer) }),
+    empty,
+  ),
   /** Makes an image read-only for good. */
   freeze: define(3, struct({ id }), empty),
   /** Enlarges a writable image, unless it is that large already. NBD clients see the size when they next connect. */
@@ -152,7 +156,7 @@ export const toVolumeHost = {
   /** Closes all connections and drops all keys, as a restart of the host would. The attachments can be exported again. */
   disconnect: define(23, empty, empty),
 
-  /** Returns the bytes of the blocks that each account has written, and the accounts that have attachments. */
+  /** Returns the bytes of the blocks and maps that each account has written, and the accounts that have attachments. */
   listWriters: define(
     25,
     empty,

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import type { AtLimit } from '../../src/core/call.ts';
 import { currentParty } from '../../src/core/party.ts';
 import { Ledger } from '../../src/platform/api/ledger.ts';
@@ -51,7 +52,7 @@ async function openLedger(t: TestContext, accounts: Readonly<Record<string, obje
       () => 'ok',
       ({ message }: Error) => message,
     );
-  return { ledger, rows, disk, space, add };
+  return { ledger, store, rows, disk, space, add };
 }
 
 test("a server's only account has no limits", async (t) => {
@@ -84,6 +85,30 @@ test('a limit is exact under concurrent calls, counts uploads, and is freed by a
   assert.equal(await add(A, { contentBytes: MIB }), 'ok');
 });
 
+test('a commit that arrives during a reading is not counted twice, and needs no reading of its own', async (t) => {
+  const { add, ledger, store, rows } = await openLedger(t, { [A]: { storageLimit: 4.5 * MIB } });
+  // Time hardly passes, so the tally is never due for a refresh.
+  let ticks = 0;
+  t.mock.method(performance, 'now', () => ticks++ / 1000);
+  await add(A, { contentBytes: 3 * MIB });
+  const [first = assert.fail()] = await rows.scan(things, A, { limit: 1 });
+  await ledger.commit(things.delete(first), 'refused');
+
+  const commit = t.mock.method(rows, 'commit');
+  const readUsage = store.usage.bind(store);
+  let later: Promise<string> | undefined;
+  const usage = t.mock.method(store, 'usage', async (account?: string) => {
+    later ??= add(A, { contentBytes: MIB });
+    // This would never resolve if it waited for the reading.
+    await ledger.heldOfShare(A);
+    await setImmediate();
+    await Promise.all(commit.mock.calls.map(({ result }) => result));
+    return readUsage(account);
+  });
+  assert.deepEqual([await add(A, { contentBytes: 3 * MIB }), await later], ['ok', 'ok']);
+  assert.equal(usage.mock.callCount(), 1);
+});
+
 test('at the reserve, each account has an overdraft of its own, and removals need none', async (t) => {
   const { add, disk } = await openLedger(t, { [A]: {}, [B]: {} });
   disk.bytes = FLOOR;
@@ -96,21 +121,21 @@ test('at the reserve, each account has an overdraft of its own, and removals nee
   assert.match(await add(A, { text: 'x'.repeat(MIB) }, 'allowed'), /full/);
 });
 
-/** Opens a volume host whose disk always has 1 MiB free, so that a share has eight blocks. */
+/** Opens a volume host whose disk always has just over 1 MiB free, so that a share has eight blocks and small maps. */
 async function openVolumes(t: TestContext, ledger: Ledger) {
   const data = mkdtempSync(join(tmpdir(), 'lockholm-share-'));
   /** The parties for which the host has measured the disk. */
   const parties = new Set<string>();
   t.mock.method(realDisk, 'hasSpace', (_: string, bytes: number) => {
     parties.add(currentParty());
-    return bytes <= MIB;
+    return bytes <= MIB + 1024;
   });
   let local = await openLocalVolumes(data);
   t.after(async () => {
     await local[Symbol.asyncDispose]();
     rmSync(data, { recursive: true });
   });
-  const parts = { ledger, volumeHost: local.client };
+  const parts = { ledger, volumeHost: local.client, live: { current: { data } } };
   await local.client.call('create', { id: 'a', pool: 'a', size: 64 * MIB, encrypted: false });
   return {
     parts,
@@ -119,7 +144,7 @@ async function openVolumes(t: TestContext, ledger: Ledger) {
       NbdClient.open(await attachImage(local.client, id, undefined, await writerOf(parts, account))),
     async countBlocks() {
       await exchangeUsage(parts);
-      return [A, B].map((account) => (ledger.blocks.bytes.get(account) ?? 0) / BLOCK_SIZE);
+      return [A, B].map((account) => Math.floor((ledger.blocks.bytes.get(account) ?? 0) / BLOCK_SIZE));
     },
     async restart() {
       await local[Symbol.asyncDispose]();
@@ -148,6 +173,9 @@ test('blocks and content have one default share, and a new limit reaches an atta
   await space.refresh();
   assert.match(await add(A, { contentBytes: MIB / 2 }), /default storage limit/);
   assert.equal(await add(B, { contentBytes: MIB / 2 }), 'ok');
+  disk.bytes = FLOOR + MIB / 4;
+  await space.refresh();
+  assert.equal(await add(A, {}), 'ok', 'blocks do not count against rows');
 
   await overwriteRow(rows, 'account', A, { storageLimit: null });
   await countBlocks();
@@ -181,4 +209,28 @@ test('a block is charged to its writer until no image has it, also in a shared p
   );
   for (const id of ['snapshot', 'c']) await volumeHost.call('remove', { id });
   assert.deepEqual(await countBlocks(), [0, 7]);
+});
+
+test('maps are charged even after a trim, and only a clone without a writer may exceed the share', async (t) => {
+  const { ledger } = await openLedger(t, { [A]: {}, [B]: {} });
+  const { parts, attach, restart } = await openVolumes(t, ledger);
+  const charged = () => exchangeUsage(parts).then(() => ledger.blocks.bytes.get(A));
+  const MAP = 4 * 512;
+  using nbd = await attach('a', A);
+  for (const page of [0, 1, 2]) await nbd.request(WRITE_ZEROES, page * 21 * MIB, 4096, NO_HOLE);
+  await nbd.request(TRIM, 0, 64 * MIB);
+  const clone = { source: 'a', frozen: true };
+  // The share has space for two maps, but not for three.
+  const writer = { account: A, otherBytes: 8 * (MIB + 1024 - MAP) - 2 * MAP };
+  await restart();
+  await parts.volumeHost.call('clone', { ...clone, id: 'first', writer });
+  await assert.rejects(
+    parts.volumeHost.call('clone', { ...clone, id: 'second', writer }),
+    /default storage limit/,
+  );
+  await parts.volumeHost.call('clone', { ...clone, id: 'capture' });
+  await restart();
+  assert.equal(await charged(), 2 * MAP);
+  await parts.volumeHost.call('remove', { id: 'first' });
+  assert.equal(await charged(), MAP);
 });

@@ -65,6 +65,8 @@ class Tally {
   readAt = Number.NEGATIVE_INFINITY;
   pausedUntil = 0;
   isRefreshing = false;
+  /** The number of calls that wait in the queue for a decision. */
+  waiting = 0;
   readonly commits = new Set<Promise<unknown>>();
   readonly overdraft = new TokenBucket(OVERDRAFT);
   readonly account: string;
@@ -151,8 +153,9 @@ export class Ledger {
   /** Returns the bytes that rows and content take of an account's default share, or undefined if that does not apply. */
   async heldOfShare(account: string): Promise<number | undefined> {
     const tally = this.#tallyOf(account);
-    const oldest = performance.now() - REFRESH_MS;
-    await this.#queue.run(async () => (tally.readAt < oldest ? this.#read(tally) : undefined), account);
+    if (isExpired(tally))
+      await this.#queue.run(() => (isExpired(tally) ? this.#read(tally) : undefined), account);
+    else this.#refreshIfDue(tally);
     const standing = this.#standingOf(tally, (await this.#parts.rows.get(accountTable, account))?.value);
     // The sums have no MAC, and can be negative after an edit from outside.
     return limitsOf(standing).bytes === 'share' ? Math.max(0, heldWithoutBlocks(standing)) : undefined;
@@ -168,19 +171,26 @@ export class Ledger {
     const { rows } = this.#parts;
     const arrived = performance.now();
     const refusal = (row: Account | undefined) => refusalOf(this.#standingOf(tally, row), growth, needed);
-    const cached = rows.peek(accountTable, tally.account)?.value;
-    const isKnown = arrived - tally.readAt < EXPIRY_MS && tally.hasRow === (cached !== undefined);
-    if (isKnown && refusal(cached) === undefined) {
-      if (arrived - tally.readAt > REFRESH_MS) this.#refresh(tally);
-      return take();
-    }
-    const admitted = this.#queue.run(async () => {
-      if (tally.readAt < arrived) await this.#read(tally);
-      const refused = refusal((await rows.get(accountTable, tally.account))?.value);
-      if (refused !== undefined && overdraw?.() !== true) throw new QuotaError(...refused);
+    const fitsTally = (): boolean => {
+      const cached = rows.peek(accountTable, tally.account)?.value;
+      const isKnown = !isExpired(tally) && tally.hasRow === (cached !== undefined);
+      if (!isKnown || refusal(cached) !== undefined) return false;
+      this.#refreshIfDue(tally);
+      return true;
+    };
+    // A commit that begins during a reading can be counted twice, so none may overtake a call that could be refused.
+    if (tally.waiting === 0 && fitsTally()) return take();
+    const decide = async () => {
+      if (!fitsTally()) {
+        if (tally.readAt < arrived) await this.#read(tally);
+        const refused = refusal((await rows.get(accountTable, tally.account))?.value);
+        if (refused !== undefined && overdraw?.() !== true) throw new QuotaError(...refused);
+      }
       // The queue must not wait for the commit that `take` begins.
       return [take()] as const;
-    }, tally.account);
+    };
+    tally.waiting += 1;
+    const admitted = this.#queue.run(decide, tally.account).finally(() => tally.waiting--);
     return admitted.then(([taken]) => taken);
   }
 
@@ -195,8 +205,8 @@ export class Ledger {
     return commit;
   }
 
-  #refresh(tally: Tally): void {
-    if (tally.isRefreshing) return;
+  #refreshIfDue(tally: Tally): void {
+    if (tally.isRefreshing || performance.now() - tally.readAt <= REFRESH_MS) return;
     tally.isRefreshing = true;
     const ended = (): void => {
       tally.isRefreshing = false;
@@ -246,6 +256,8 @@ export class Ledger {
     return this.#tallies.getOrInsertComputed(account, () => new Tally(account));
   }
 }
+
+const isExpired = ({ readAt }: Tally): boolean => performance.now() - readAt >= EXPIRY_MS;
 
 function spendOverdraft({ overdraft }: Tally, bytes: number): boolean {
   const now = performance.now();

@@ -66,8 +66,10 @@ export function refusalOf(
       'The storage of the server is full. Delete unused resources, or ask the operator for space.',
     ];
   if (bytes !== 'share') return undefined;
-  const held = heldWithoutBlocks(standing) + standing.blockBytes;
-  const more = growth.rowBytes + (hasContentOnDisk ? growth.contentBytes : 0);
+  const content = hasContentOnDisk ? growth.contentBytes : 0;
+  // The share shrinks as others fill the disk. The owner of large volumes must then still get keys and users.
+  const held = heldWithoutBlocks(standing) + (content > 0 ? standing.blockBytes : 0);
+  const more = growth.rowBytes + content;
   // If the request does not even fit on the disk, that is the better reason, and the upload's own check gives it.
   if (more > 0 && more <= room && held + more > SHARE_RATIO * (room - more))
     return [

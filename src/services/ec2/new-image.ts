@@ -12,6 +12,7 @@ import { inheritKey, newImageKey } from './keys.ts';
 import { descentFrom, recordRead } from './provenance.ts';
 import { resourceOf, rowId } from './resources.ts';
 import { GIB, type ImageRecord, type SnapshotRecord, snapshotTable } from './tables.ts';
+import { writerOf } from './writers.ts';
 
 /** The most volumes, and the most snapshots, of an account in a Region. */
 const MAX_IMAGES = 10_000;
@@ -77,12 +78,15 @@ export async function newImage(
 
 /** Clones the image of a row. If the row was deleted meanwhile, it rejects with a conflict, so that the call runs again. */
 export async function cloneImage(
-  { rows, volumeHost }: Ec2,
+  ec2: Ec2,
+  payer: string,
   source: Stored<ImageRecord>,
-  clone: Omit<VolumeRequest<'clone'>, 'source'>,
+  clone: Omit<VolumeRequest<'clone'>, 'source' | 'writer'>,
 ): Promise<void> {
+  const { rows, volumeHost } = ec2;
+  const writer = await writerOf(ec2, payer);
   try {
-    await volumeHost.call('clone', { ...clone, source: source.value.id });
+    await volumeHost.call('clone', { ...clone, source: source.value.id, writer });
   } catch (error) {
     await rows.commit(resourceOf(source.value.id).table.expect(source));
     throw error;
@@ -100,7 +104,11 @@ async function createContent(
   if (source && sourceKey?.keyArn === keyArn) {
     const dataKey = sourceKey && (await inheritKey(ec2, call, sourceKey, id));
     await undo.addImages(id);
-    await cloneImage(ec2, source, { id, frozen: id.startsWith('snap-') && !isUpload, size: size * GIB });
+    await cloneImage(ec2, call.account, source, {
+      id,
+      frozen: id.startsWith('snap-') && !isUpload,
+      size: size * GIB,
+    });
     return { pool: source.value.pool, state: 'ready', ...(dataKey && { dataKey }) };
   }
   const dataKey = keyArn === undefined ? undefined : await newImageKey(ec2, call, keyArn, id);
@@ -110,6 +118,10 @@ async function createContent(
   const empty = { pool: id, ...(dataKey && { dataKey }) };
   if (!source) return { ...empty, state: 'ready' };
   // The job reads a clone, so that the source can be deleted meanwhile.
-  await cloneImage(ec2, source, { id: sourceImageOf(id), frozen: true, size: undefined });
+  await cloneImage(ec2, call.account, source, {
+    id: sourceImageOf(id),
+    frozen: true,
+    size: undefined,
+  });
   return { ...empty, state: 'pending', copy: { grants, next: 0, ...(sourceKey && { sourceKey }) } };
 }

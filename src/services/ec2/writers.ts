@@ -1,17 +1,30 @@
 /** Lets the ledger and the volume host apply one default share to an account: docs/decisions/ledger.md. */
+import { statSync } from 'node:fs';
 import { repeatSerially } from '../../core/repeat.ts';
 import type { Platform } from '../../platform/service/platform.ts';
+import { volumesPath } from '../../volume-host/layout.ts';
 import type { Writer } from '../../volume-host/messages.ts';
 
 const EXCHANGE_MS = 5_000;
 
-type Parts = Pick<Platform, 'ledger' | 'volumeHost'>;
+type Parts = Pick<Platform, 'ledger' | 'volumeHost'> & {
+  readonly live: { readonly current: { readonly data: string } };
+};
 
-/** Describes the owner of an image, for a request that can add blocks to it. */
-export async function writerOf({ ledger, volumeHost }: Parts, account: string): Promise<Writer> {
-  const held = await ledger.heldOfShare(account);
-  // The disk of another machine has neither rows nor content.
-  return { account, otherBytes: held !== undefined && volumeHost.machine !== undefined ? 0 : held };
+const deviceOf = (path: string) => statSync(path, { throwIfNoEntry: false })?.dev;
+
+/** Whether volumes are on the disk of the data folder. Their folder may be a mount point or a link, or not exist yet. */
+function isOnDataDisk({ volumeHost, live }: Parts): boolean {
+  if (volumeHost.machine !== undefined) return false;
+  const device = deviceOf(volumesPath(live.current.data));
+  return device === undefined || device === deviceOf(live.current.data);
+}
+
+/** Describes the owner of an image, for a request that can add blocks to it or copy a map. */
+export async function writerOf(parts: Parts, account: string): Promise<Writer> {
+  const held = await parts.ledger.heldOfShare(account);
+  // Another disk has neither rows nor content.
+  return { account, otherBytes: held === undefined || isOnDataDisk(parts) ? held : 0 };
 }
 
 /** Gives the ledger the host's counts, and the host the present standing of accounts with attached volumes. */
@@ -21,7 +34,7 @@ export async function exchangeUsage(parts: Parts): Promise<void> {
   const { written, attached } = await volumeHost.call('listWriters', {});
   ledger.blocks = {
     bytes: new Map(written.map(({ account, bytes }) => [account, bytes])),
-    isOnDisk: volumeHost.machine === undefined,
+    isOnDisk: isOnDataDisk(parts),
   };
   for (const account of attached) await volumeHost.call('updateWriter', await writerOf(parts, account));
 }

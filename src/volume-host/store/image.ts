@@ -12,6 +12,8 @@ export interface ImagePool {
   readonly slots: Slots;
   /** Resolves when all earlier changes of the pool's images are durable. */
   commit(): Promise<void>;
+  /** Charges the map of an image, which now has that many bytes. */
+  chargeMap(id: string, writer: string | undefined, bytes: number): void;
 }
 
 const blockBuffer = Buffer.allocUnsafeSlow(BLOCK_SIZE);
@@ -28,11 +30,13 @@ export class Image {
   readonly file: DiskFile;
   /** The slots that the map has lost since the last commit. */
   readonly released: number[] = [];
-  /** The account that pays for new blocks. */
+  /** The account that pays for new blocks and the map. */
   writer: string | undefined;
   isClosed = false;
+  readonly #id: string;
 
-  constructor(pool: ImagePool, map: BlockMap, file: DiskFile) {
+  constructor(pool: ImagePool, id: string, map: BlockMap, file: DiskFile) {
+    this.#id = id;
     this.pool = pool;
     this.map = map;
     this.file = file;
@@ -125,7 +129,10 @@ export class Image {
   #remap(index: number, entry: Entry | undefined): void {
     const before = this.map.get(index);
     // The file grows now, so that a full disk fails this write and not the commit.
-    this.map.set(index, entry, (position) => this.file.write(ZEROS.subarray(0, PAGE_SIZE), position));
+    this.map.set(index, entry, (position) => {
+      this.file.write(ZEROS.subarray(0, PAGE_SIZE), position);
+      this.pool.chargeMap(this.#id, this.writer, position + PAGE_SIZE);
+    });
     if (entry !== undefined) this.pool.slots.retain([entry.slot]);
     if (before !== undefined) this.released.push(before.slot);
   }

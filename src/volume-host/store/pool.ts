@@ -72,10 +72,18 @@ export class Pool {
     return this.#writeMap(id, encodeHeader({ ...header, version: newVersion() }));
   }
 
-  async clone(id: string, source: Image, change: Pick<Header, 'size' | 'frozen'>): Promise<void> {
+  async clone(
+    id: string,
+    source: Image,
+    change: Pick<Header, 'size' | 'frozen'>,
+    writer: string | undefined,
+  ): Promise<void> {
     // These steps are the instant of the snapshot. With a new version, the source changes no shared slot in place.
     const file = source.map.copy({ ...source.header, ...change, version: newVersion() });
     if (!this.#options.disk.hasSpace(this.#folder, file.length)) throw diskIsFull();
+    if (writer !== undefined) this.#options.writers.requireShare(this.#folder, writer, file.length);
+    // Clones in other pools must see the charge while this one waits for the disk.
+    this.chargeMap(id, writer, file.length);
     const shared = source.map.slots();
     this.slots.retain(shared);
     if (!source.header.frozen) source.update({ version: newVersion() });
@@ -83,13 +91,18 @@ export class Pool {
     try {
       await this.#writeMap(id, file);
     } catch (error) {
+      await this.#options.writers.refundMap(this.#mapPath(id));
       if (this.#failure === undefined) await this.slots.release(shared);
       throw error;
     }
   }
 
+  chargeMap(id: string, writer: string | undefined, bytes: number): void {
+    if (writer !== undefined) this.#options.writers.chargeMap(this.#mapPath(id), writer, bytes);
+  }
+
   async remove(id: string): Promise<void> {
-    const { disk, damaged } = this.#options;
+    const { disk, damaged, writers } = this.#options;
     const image = await this.image(id).catch((error) =>
       damaged.has(id) ? undefined : Promise.reject(error),
     );
@@ -97,6 +110,7 @@ export class Pool {
     await disk.remove(this.#mapPath(id));
     await this.#orFail(() => disk.syncFolder(this.#folder));
     damaged.delete(id);
+    await writers.refundMap(this.#mapPath(id));
     if (image !== undefined) await this.slots.release(image.map.slots());
   }
 
@@ -179,7 +193,7 @@ export class Pool {
   async #load(id: string): Promise<Image | undefined> {
     const file = this.#options.disk.open(this.#mapPath(id), 'existing');
     try {
-      return new Image(this, new BlockMap(await readAll(file)), file);
+      return new Image(this, id, new BlockMap(await readAll(file)), file);
     } catch (error) {
       file.close();
       if (!(error instanceof DamagedMap)) throw error;

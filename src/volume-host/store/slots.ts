@@ -85,7 +85,7 @@ export class Slots {
   /** Overwrites a free slot with a whole block, and returns it. The slot stays free until it is retained. */
   fill(block: Buffer, writer: string | undefined): number {
     if (!this.#disk.hasSpace(this.#folder, BLOCK_SIZE)) throw diskIsFull();
-    if (writer !== undefined) this.#writers.requireShare(this.#folder, writer);
+    if (writer !== undefined) this.#writers.requireShare(this.#folder, writer, BLOCK_SIZE);
     let slot = this.#references.indexOf(0, this.#lowestFree);
     if (slot === -1) {
       slot = this.#references.length;

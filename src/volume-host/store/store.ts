@@ -1,5 +1,5 @@
 /** All images in a folder. Only those in use, and a few recent ones, are kept in memory. */
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { TaskQueue } from '../../core/task-queue.ts';
 import { VolumeError } from '../errors.ts';
 import { isId, SECTOR_SIZE } from '../layout.ts';
@@ -8,7 +8,7 @@ import { isImageSize } from './block-map.ts';
 import type { Image } from './image.ts';
 import { imageIds, Pool, type PoolOptions } from './pool.ts';
 import { diskIsFull } from './slots.ts';
-import { WRITERS_FILE, Writers } from './writers.ts';
+import { PAYER_SUFFIX, WRITERS_FILE, Writers } from './writers.ts';
 
 const MAX_IDLE_IMAGES = 16;
 
@@ -50,7 +50,7 @@ export class VolumeStore {
       for (const name of names) if (name.endsWith('.new')) await disk.remove(join(path, name));
       await disk.syncFolder(path);
       for (const id of imageIds(names).filter(isId)) store.#poolIds.set(id, pool);
-      if (names.includes(WRITERS_FILE)) store.writers.load(path);
+      await store.#loadCharges(path, new Set(names));
       await store.#removeIfEmpty(pool);
     }
     return store;
@@ -90,7 +90,7 @@ export class VolumeStore {
     }, id);
   }
 
-  clone({ id, source, frozen, size }: VolumeRequest<'clone'>): Promise<void> {
+  clone({ id, source, frozen, size, writer }: VolumeRequest<'clone'>): Promise<void> {
     return this.#imageQueue.run(async () => {
       const found = this.#poolIds.get(id);
       if (found !== undefined) {
@@ -102,7 +102,7 @@ export class VolumeStore {
         requireImageSize(header.size);
         if (header.size < image.header.size)
           throw new VolumeError('refused', 'a clone cannot be smaller than its source');
-        await pool.clone(id, image, header);
+        await pool.clone(id, image, header, this.writers.update(writer));
         this.#poolIds.set(id, pool.id);
       });
     }, id);
@@ -122,6 +122,16 @@ export class VolumeStore {
 
   async close(): Promise<void> {
     for (const poolId of [...this.#pools.keys()]) await this.#closeImages(poolId, () => true);
+  }
+
+  async #loadCharges(pool: string, names: ReadonlySet<string>): Promise<void> {
+    if (names.has(WRITERS_FILE)) this.writers.load(pool);
+    for (const name of names) {
+      if (!name.endsWith(PAYER_SUFFIX)) continue;
+      const map = basename(name, PAYER_SUFFIX);
+      if (names.has(map)) this.writers.loadMap(join(pool, map));
+      else await this.#options.disk.remove(join(pool, name));
+    }
   }
 
   async #withImage<T>(id: string, task: (image: Image, pool: Pool) => T | Promise<T>): Promise<T> {
@@ -180,7 +190,9 @@ export class VolumeStore {
   async #removeIfEmpty(poolId: string): Promise<void> {
     const { disk } = this.#options;
     const path = join(this.#folder, poolId);
-    if (!(await disk.list(path)).every((name) => name.startsWith('slots-') || name === WRITERS_FILE)) return;
+    const isLeftOver = (name: string) =>
+      name.startsWith('slots-') || name === WRITERS_FILE || name.endsWith(PAYER_SUFFIX);
+    if (!(await disk.list(path)).every(isLeftOver)) return;
     await disk.remove(path);
     this.writers.forget(path);
   }

@@ -3,7 +3,8 @@
  *
  * The host must do this itself, because one NBD request can fill a disk. Images share blocks, even across accounts, so
  * a slot is charged to the account that filled it, until it is free. Each pool has a file with the writer of each slot.
- * That file is never synced and its errors are ignored: a wrong count must not cost a volume, and decides no access.
+ * A map can be large too, and each clone copies it, so a file beside it names the account that pays for it.
+ * These files are never synced and their errors are ignored: a wrong count must not cost a volume, and decides no access.
  */
 import { join } from 'node:path';
 import { SHARE_RATIO } from '../../platform/files/disk-space.ts';
@@ -13,6 +14,8 @@ import type { Writer } from '../messages.ts';
 import type { Disk, DiskFile } from './disk.ts';
 
 export const WRITERS_FILE = 'writers';
+/** Added to the name of a map, it gives the file with the entry of the map's payer. */
+export const PAYER_SUFFIX = '.payer';
 /** An entry is the account's id plus one, or zero for none. */
 const ENTRY_SIZE = 6;
 const entryOf = (account: string): number => Number(account) + 1;
@@ -22,7 +25,9 @@ export class Writers {
   readonly #disk: Disk;
   /** The content of each pool's file, by the pool's folder. It takes 12 MiB for each TiB, and grows by doubling. */
   readonly #files = new Map<string, Buffer>();
-  /** The number of slots that have each entry. */
+  /** The maps that are charged, by path. */
+  readonly #maps = new Map<string, { readonly entry: number; bytes: number }>();
+  /** The bytes that are charged to each entry. */
   readonly #counts = new Map<number, number>();
   readonly #otherBytes = new Map<string, number | undefined>();
 
@@ -30,13 +35,13 @@ export class Writers {
     this.#disk = disk;
   }
 
-  /** The accounts that have blocks. */
+  /** The accounts that have blocks or maps. */
   get accounts(): string[] {
     return [...this.#counts.keys()].map(accountOf);
   }
 
   bytesOf(account: string): number {
-    return (this.#counts.get(entryOf(account)) ?? 0) * BLOCK_SIZE;
+    return this.#counts.get(entryOf(account)) ?? 0;
   }
 
   /** Records what a front reports about an account, and returns the account. */
@@ -45,18 +50,17 @@ export class Writers {
     return writer?.account;
   }
 
-  /** Throws VolumeError `full` if another block would take the account over its share. */
-  requireShare(pool: string, account: string): void {
+  /** Throws VolumeError `full` if that many more bytes would take the account over its share. */
+  requireShare(pool: string, account: string, bytes: number): void {
     const otherBytes = this.#otherBytes.get(account);
     if (otherBytes === undefined) return;
-    const held = otherBytes + this.bytesOf(account) + BLOCK_SIZE;
-    if (!this.#disk.hasSpace(pool, BLOCK_SIZE + held / SHARE_RATIO))
-      throw new VolumeError('full', OVER_SHARE);
+    const held = otherBytes + this.bytesOf(account) + bytes;
+    if (!this.#disk.hasSpace(pool, bytes + held / SHARE_RATIO)) throw new VolumeError('full', OVER_SHARE);
   }
 
   /** Reads the file of a pool. Call it once, before the pool is opened. */
   load(pool: string): void {
-    this.#withFile(pool, (file) => {
+    this.#withFile(join(pool, WRITERS_FILE), (file) => {
       const entries = Buffer.alloc(file.size() - (file.size() % ENTRY_SIZE));
       file.read(entries, 0);
       this.#files.set(pool, entries);
@@ -74,7 +78,7 @@ export class Writers {
     this.#count(entry, -1);
     entry.writeUIntBE(entryOf(account), 0, ENTRY_SIZE);
     this.#count(entry, 1);
-    this.#withFile(pool, (file) => file.write(entry, at));
+    this.#withFile(join(pool, WRITERS_FILE), (file) => file.write(entry, at));
   }
 
   /** Refunds the slots from `first` up to, but not including, `end`. */
@@ -83,7 +87,33 @@ export class Writers {
     if (!entries?.some((byte) => byte !== 0)) return;
     this.#count(entries, -1);
     entries.fill(0);
-    this.#withFile(pool, (file) => file.write(entries, first * ENTRY_SIZE));
+    this.#withFile(join(pool, WRITERS_FILE), (file) => file.write(entries, first * ENTRY_SIZE));
+  }
+
+  /** Counts an existing map that has a payer. Call it once, before the pool is opened. */
+  loadMap(path: string): void {
+    const entry = Buffer.alloc(ENTRY_SIZE);
+    this.#withFile(path + PAYER_SUFFIX, (file) => file.read(entry, 0));
+    this.#withFile(path, (file) => this.#countMap(path, entry.readUIntBE(0, ENTRY_SIZE), file.size()));
+  }
+
+  /** Charges a map that was just created or extended, and now has that many bytes. */
+  chargeMap(path: string, account: string, bytes: number): void {
+    if (!this.#maps.has(path)) {
+      const entry = Buffer.alloc(ENTRY_SIZE);
+      entry.writeUIntBE(entryOf(account), 0, ENTRY_SIZE);
+      this.#withFile(path + PAYER_SUFFIX, (file) => file.write(entry, 0));
+    }
+    this.#countMap(path, entryOf(account), bytes);
+  }
+
+  /** Refunds a map that was removed. */
+  async refundMap(path: string): Promise<void> {
+    const map = this.#maps.get(path);
+    if (map === undefined) return;
+    this.#maps.delete(path);
+    this.#add(map.entry, -map.bytes);
+    await this.#disk.remove(path + PAYER_SUFFIX).catch(() => undefined);
   }
 
   /** Refunds a pool whose folder was removed. */
@@ -93,19 +123,28 @@ export class Writers {
   }
 
   #count(entries: Buffer, change: number): void {
-    for (let at = 0; at < entries.length; at += ENTRY_SIZE) {
-      const entry = entries.readUIntBE(at, ENTRY_SIZE);
-      if (entry === 0) continue;
-      const count = (this.#counts.get(entry) ?? 0) + change;
-      if (count === 0) this.#counts.delete(entry);
-      else this.#counts.set(entry, count);
-    }
+    for (let at = 0; at < entries.length; at += ENTRY_SIZE)
+      this.#add(entries.readUIntBE(at, ENTRY_SIZE), change * BLOCK_SIZE);
   }
 
-  #withFile(pool: string, use: (file: DiskFile) => void): void {
+  #countMap(path: string, entry: number, bytes: number): void {
+    if (entry === 0) return;
+    const map = this.#maps.getOrInsert(path, { entry, bytes: 0 });
+    this.#add(map.entry, bytes - map.bytes);
+    map.bytes = bytes;
+  }
+
+  #add(entry: number, bytes: number): void {
+    if (entry === 0) return;
+    const count = (this.#counts.get(entry) ?? 0) + bytes;
+    if (count === 0) this.#counts.delete(entry);
+    else this.#counts.set(entry, count);
+  }
+
+  #withFile(path: string, use: (file: DiskFile) => void): void {
     try {
       using closing = new DisposableStack();
-      use(closing.adopt(this.#disk.open(join(pool, WRITERS_FILE), 'create'), (file) => file.close()));
+      use(closing.adopt(this.#disk.open(path, 'create'), (file) => file.close()));
     } catch {
       // The files of the slots report a disk that is full or broken.
     }

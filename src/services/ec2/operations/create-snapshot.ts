@@ -26,7 +26,7 @@ export const createSnapshot = operation('CreateSnapshot', {
     await requireQuota(ec2, call, id);
     await using undo = new Undo(ec2, call);
     await undo.addImages(id);
-    await cloneImage(ec2, volume, { id, frozen: true, size: undefined });
+    await cloneImage(ec2, volume.value.account, volume, { id, frozen: true, size: undefined });
     // The image is smaller than its row says while the volume grows.
     const size = (await ec2.volumeHost.call('describe', { id })).size / GIB;
     const snapshot: SnapshotRecord = {
