@@ -7,10 +7,12 @@ import { after, before, test } from 'node:test';
 import { CreateKeyCommand, KMSClient } from '@aws-sdk/client-kms';
 import { buildImage, type Image, stopEntryPoint } from '../support/containerfile.ts';
 import { canMakeDebian, debianIn } from '../support/debian.ts';
+import { freeAddress } from '../support/free-address.ts';
 import { requirePrograms } from '../support/programs.ts';
 
 await requirePrograms('git', 'unshare');
 
+const LISTEN = await freeAddress();
 const root = join(import.meta.dirname, '..', '..');
 const work = mkdtempSync(join(tmpdir(), 'lockholm-image-'));
 const skip = canMakeDebian ? false : 'needs root rights on Debian';
@@ -20,9 +22,6 @@ before(async () => {
   if (!skip) image = await buildImage(root, work, debianIn(work));
 });
 after(() => rmSync(work, { recursive: true, force: true }));
-
-/** Below the ports that the system gives to clients. */
-const LISTEN = '127.0.0.1:14566';
 
 /** Starts the image, makes a key once it is healthy, and stops it. */
 async function serves(env: Readonly<Record<string, string>>, user?: string): Promise<void> {
