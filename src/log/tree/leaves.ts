@@ -1,8 +1,8 @@
 /** Supplies the leaf hashes of the journal to the tree. */
 import { HASH_SIZE } from '../../core/tlog/merkle.ts';
 import { isDigested } from '../../platform/audit/account-digest.ts';
-import type { EncodedEvent, EventFacts, Journal, JournalEntry } from '../../platform/audit/contract.ts';
-import { entryAccount, leafText } from '../../platform/audit/entry.ts';
+import type { EncodedEvent, Journal, JournalEntry } from '../../platform/audit/contract.ts';
+import { type EntryFacts, entryAccount, leafText } from '../../platform/audit/entry.ts';
 
 /** Consecutive entries. */
 export interface LeafRun {
@@ -22,7 +22,7 @@ const newRun = (first: number): LeafRun => ({
   accounts: [],
 });
 
-function digestAccount(event: EncodedEvent & { readonly facts?: EventFacts }): string {
+function digestAccount(event: EncodedEvent & { readonly facts?: EntryFacts }): string {
   if (event.facts?.type === 'AwsApiCall' && event.facts.errorCode === undefined) return event.facts.account;
   return isDigested(event) ? entryAccount(event) : '';
 }

@@ -27,7 +27,7 @@ export function eventFacts(call: PipelineCall, error?: ServiceError): EventFacts
     userAgent: call.userAgent,
     resources: record.resources,
     uses: record.uses,
-    ...decisionOf(record, error),
+    decision: decisionOf(record, error),
     requestParameters: call.input === undefined ? null : operation.audit(call.input),
     responseElements: error === undefined ? record.responseElements : null,
     // CloudTrail marks the use of a presigned URL in this way.
@@ -49,11 +49,8 @@ function ownersOf({ bound, record, account }: PipelineCall, error?: ServiceError
   return [...accounts].filter((owner) => owner !== '' && owner !== account);
 }
 
-function decisionOf(
-  { allowedBy, refusal }: CallRecord,
-  error?: ServiceError,
-): Pick<EventFacts, 'decision'> | undefined {
+function decisionOf({ allowedBy, refusal }: CallRecord, error?: ServiceError): EventFacts['decision'] {
   // A call can succeed even though access to some of its objects was refused.
-  if (refusal !== undefined && error !== undefined) return { decision: refusal };
-  return allowedBy.length === 0 ? undefined : { decision: { statements: allowedBy } };
+  if (refusal !== undefined && error !== undefined) return refusal;
+  return allowedBy.length === 0 ? undefined : { statements: allowedBy };
 }

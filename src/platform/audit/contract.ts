@@ -35,17 +35,17 @@ export interface EventFacts {
   /** Other accounts, each of which gets a copy of the event. */
   readonly owners?: readonly string[];
   /** The id of the caller's event. It is set in that event and in each copy, which links them. */
-  readonly shared?: string;
+  readonly shared?: string | undefined;
   readonly region: string;
   readonly readOnly: boolean;
   readonly caller: Caller;
   /** The decision of the policies about the call. Absent if a fixed rule decided. */
-  readonly decision?: PolicyDecision;
+  readonly decision?: PolicyDecision | undefined;
   readonly sourceIp: string;
   readonly userAgent: string;
   readonly resources: readonly string[];
   readonly uses: readonly KeyUse[];
-  readonly errorCode?: string;
+  readonly errorCode?: string | undefined;
   readonly errorMessage?: string;
   readonly requestParameters: JsonObject | null;
   readonly responseElements: JsonObject | null;

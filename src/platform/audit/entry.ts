@@ -150,7 +150,7 @@ export type EntryFacts = Pick<
 };
 
 /** Returns the facts of an entry. A new entry still carries them (event.ts, FreshEvent); others are parsed. */
-export function entryFacts(entry: JournalEntry | (EncodedEvent & { facts?: EventFacts })): EntryFacts {
+export function entryFacts(entry: JournalEntry | (EncodedEvent & { facts?: EntryFacts })): EntryFacts {
   if ('facts' in entry && entry.facts !== undefined) return entry.facts;
   const envelope = parseEnvelope(entry);
   // Only Lockholm's own events have facts in their bodies.

@@ -14,6 +14,7 @@ import type { KeyUse } from '../../core/call.ts';
 import type { JsonObject } from '../../core/json.ts';
 import { MIB, memoize } from '../../core/lru-cache.ts';
 import type { EncodedEvent, EventFacts } from './contract.ts';
+import type { EntryFacts } from './entry.ts';
 import { BODY_MAX, bodyText, type Overflow, splitObjects } from './event-body.ts';
 import { asciiBytes, saltedBytes } from './event-buffers.ts';
 
@@ -26,10 +27,31 @@ const OPAQUE_ARN =
 
 const isOpaque = memoize(4 * MIB, (arn) => OPAQUE_ARN.test(arn));
 
-/** A new event keeps its facts, so that subscribers of the journal need not parse it. */
+/** A new event keeps the facts that readers of the journal use, so that they need not parse it. */
 export interface FreshEvent extends EncodedEvent {
-  readonly facts: EventFacts;
+  readonly facts: EntryFacts;
 }
+
+/** An event stays in memory for seconds. All its facts would keep the request and the response alive as long. */
+const factsToKeep = (
+  facts: EventFacts,
+): Required<Omit<EntryFacts, 'node' | 'accessKeyId' | 'principalId'>> => ({
+  id: facts.id,
+  requestId: facts.requestId,
+  time: facts.time,
+  type: facts.type,
+  source: facts.source,
+  name: facts.name,
+  account: facts.account,
+  shared: facts.shared,
+  errorCode: facts.errorCode,
+  uses: facts.uses,
+  resources: facts.resources,
+  additionalEventData: facts.additionalEventData,
+  region: facts.region,
+  readOnly: facts.readOnly,
+  caller: facts.caller,
+});
 
 /**
  * Returns the event encoder for a node. `node` is the node's permanent name. The encoder throws TypeError for a
@@ -51,7 +73,7 @@ export function createEncoder(node: string): (facts: EventFacts) => FreshEvent {
       (facts.shared === undefined ? '' : `,"shared":"${word(facts.shared)}"`) +
       `,"source":"${commonWord(facts.source)}","time":"${isoTime(facts.time)}"` +
       `,"type":"${facts.type}","uses":[${lists.uses}],"v":2}`;
-    return { id: facts.id, envelope: asciiBytes(text), body, facts };
+    return { id: facts.id, envelope: asciiBytes(text), body, facts: factsToKeep(facts) };
   };
   const encodeWithCopies = (facts: EventFacts): FreshEvent => {
     const { owners = [], id } = facts;

@@ -4,8 +4,8 @@ import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
 import { assertDefined } from '../../../core/ids.ts';
 import { MIB } from '../../../core/lru-cache.ts';
 import type { MacFacts, RowAuthenticator } from '../../database/rows-contract.ts';
-import type { EncodedEvent, EventFacts } from '../contract.ts';
-import { eventId } from '../entry.ts';
+import type { EncodedEvent } from '../contract.ts';
+import { type EntryFacts, eventId } from '../entry.ts';
 import { ENVELOPE_MAX } from '../event.ts';
 import { BODY_MAX } from '../event-body.ts';
 import { SALT_SIZE } from '../event-buffers.ts';
@@ -19,7 +19,7 @@ const FASTEST = { params: { [constants.ZSTD_c_compressionLevel]: 1 } };
 const COMPRESSED = 0x28;
 
 /** An event that this process has encoded still has its facts. */
-export type LogRecord = Omit<EncodedEvent, 'copies'> & { readonly facts?: EventFacts };
+export type LogRecord = Omit<EncodedEvent, 'copies'> & { readonly facts?: EntryFacts };
 
 export interface BatchHeader {
   readonly v: 1;

@@ -173,7 +173,7 @@ export class BlockJournal implements ServerJournal {
     for (let next = Math.max(index, this.first); next < this.size; next = this.first) {
       try {
         for (let run = this.#recent.from(next); run !== undefined; run = this.#recent.from(next)) {
-          for (const entry of run) yield entry;
+          for (const entry of run) if (filter === undefined || entry.facts === undefined) yield entry;
           next += run.length;
         }
         for await (const entry of this.#open.reader.read(next, filter)) {

@@ -3,13 +3,15 @@
  * and would otherwise have to verify, decompress and parse it.
  */
 import { MIB } from '../../../core/lru-cache.ts';
-import type { EventFacts, JournalEntry } from '../contract.ts';
+import type { JournalEntry } from '../contract.ts';
+import type { EntryFacts } from '../entry.ts';
 import { type LogRecord, recordSize } from './format.ts';
 
 const KEEP_MS = 2500;
 const KEEP_BYTES = 32 * MIB;
 
-type RecentEntry = JournalEntry & { readonly facts: EventFacts | undefined };
+/** Lockholm's own events never have `facts`. */
+type RecentEntry = JournalEntry & { readonly facts: EntryFacts | undefined };
 
 interface Run {
   readonly first: number;
@@ -38,7 +40,7 @@ export class RecentEntries {
   }
 
   /** Returns consecutive entries that begin at `index`, or undefined if that entry is not in memory. */
-  from(index: number): readonly JournalEntry[] | undefined {
+  from(index: number): readonly RecentEntry[] | undefined {
     const run = this.#runs.findLast(({ first }) => first <= index);
     return run && index < run.first + run.entries.length ? run.entries.slice(index - run.first) : undefined;
   }
