@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { parse } from 'yaml';
 import type { Declared } from '../../src/custody/declarations.ts';
-import { assumptionsOf } from '../../src/custody/report/assumptions.ts';
+import { assumptionsOf, missingOptions } from '../../src/custody/report/assumptions.ts';
 import { declaredFacts } from '../../src/settings/facts.ts';
 import { importing } from '../kms/importing.ts';
 import { startKms, type TestKms } from '../support/kms.ts';
@@ -76,6 +76,12 @@ test("the row of an authority has a hint until each party's jurisdiction is decl
       ['authority:DE', 'O.', undefined],
     ],
   );
+});
+
+test("the operator's law is not asked for again because of an unnamed former administrator", () => {
+  const laws = { about: 'each party’s jurisdiction', assumed: '', declare: '' };
+  assert.deepEqual(missingOptions([{ ...laws, names: ['root'] }]), []);
+  assert.deepEqual(missingOptions([{ ...laws, names: ['root', 'staff'] }]), ['--law operator=LAW']);
 });
 
 test('an empty report has no assumptions', () => {

@@ -52,7 +52,7 @@ export function registerDeclare(custody: Command): void {
     .option('--seal <name>', `who took the seal out of the machine; ${IN_MACHINE} if it stays there`)
     .option(
       '--law <name=law>',
-      'a party’s law, such as "Acme=US"; also for operator, owner, an account or a custodian; may be repeated',
+      'a party’s law, such as "Acme=US"; also for operator, owner (all customers), an account or a custodian; may be repeated',
       (value: string, before: readonly string[]) => [...before, value],
       [],
     )

@@ -28,7 +28,8 @@ const ABOUT_LAWS = 'each party’s jurisdiction';
 export function missingOptions(all: readonly Assumption[]): readonly string[] {
   const lawless = all.find(({ about }) => about === ABOUT_LAWS)?.names ?? [];
   const options = [
-    ['--law operator=LAW', SERVER_ROLES],
+    // Once administrators are named, `root` stands for those of the time before, to whom no later law applies.
+    ['--law operator=LAW', SERVER_ROLES.filter((role) => role !== 'root')],
     ['--provider NAME', ['host-provider']],
     ['--law owner=LAW', tenantKinds],
   ] as const;
