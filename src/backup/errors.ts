@@ -53,8 +53,11 @@ export class ReplacedError extends BackupError {
 /** The repository has later points of this very server, so its data was put back, or is a copy. */
 export class RolledBackError extends BackupError {
   readonly newestPoint: Readonly<{ hash: string; number: number }>;
-  constructor(message: string, newestPoint: RolledBackError['newestPoint']) {
+  /** False if the server has no record of that repository. It may then be that of a copy, so no hold is stored. */
+  readonly isOwnRepository: boolean;
+  constructor(message: string, newestPoint: RolledBackError['newestPoint'], isOwnRepository: boolean) {
     super('behind', message);
+    this.isOwnRepository = isOwnRepository;
     this.newestPoint = newestPoint;
   }
 }

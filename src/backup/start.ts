@@ -158,7 +158,9 @@ export async function bindBackup(front: BackupStart) {
     },
     behind(error: BackupError) {
       refusal = error;
-      if (!source.isNode && (error instanceof RolledBackError || error instanceof ReplacedError)) hold(error);
+      const isLasting =
+        error instanceof RolledBackError ? error.isOwnRepository : error instanceof ReplacedError;
+      if (!source.isNode && isLasting) hold(error);
       // The supervisor restarts the front, which is then held, or refuses to start.
       if (isStarted) process.exit(1);
     },

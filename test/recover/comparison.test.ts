@@ -109,6 +109,30 @@ test('a copy elsewhere that runs for a week leaves the last point of the origina
   assert.ok((await firstRetained(folder)) > 1);
 });
 
+test('a server that is behind a repository takes it for its own only if it has written to it', async (t) => {
+  const { source, rows, folder, file, open, change } = await setUp(t);
+  await change();
+  const { pruner, save } = await open();
+  await save(false);
+  const parts = {
+    source: { ...source, rows },
+    path: file('.'),
+    days: () => 7,
+    guard: { check: async () => undefined },
+    continues: ignore,
+  };
+  const behind = {
+    ...parts,
+    source: { ...parts.source, store: { ...source.store, position: async () => '0' } },
+  };
+  await assert.rejects(readOwnHead(folder, behind), { isOwnRepository: false });
+  const { writer } = await openSession(parts, pruner.repository, ignore);
+  await change();
+  await writer.write(false);
+  await writer.copied();
+  await assert.rejects(readOwnHead(folder, behind), { isOwnRepository: true });
+});
+
 test('a restored server is replaced by its successor, but not by a point from before its own or from elsewhere', async (t) => {
   const { source, rows, folder, file, open, change } = await setUp(t);
   const { pruner, writer } = await open();

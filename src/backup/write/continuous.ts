@@ -314,7 +314,7 @@ export class ContinuousBackup implements Backup {
   #report(problem: string | undefined): void {
     const { log, path } = this.#parts;
     if (problem !== undefined && this.#failure === undefined)
-      log.error('the backup repository cannot be written', { path, problem });
+      log.error('the backup cannot continue', { path, problem });
     if (problem === undefined && this.#failure !== undefined)
       log.info('the backup repository has caught up', { path });
     this.#failure = problem;

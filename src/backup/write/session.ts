@@ -155,12 +155,15 @@ export async function readOwnHead(repository: Repository, parts: SessionParts) {
   }
   // From here on the point is authentic, unlike `id`.
   const behind = behindText(path, head.summary);
-  if (head.summary.timeline === source.timeline())
-    throw new RolledBackError(`${behind} Its data was put back, or it is a copy.`, {
-      hash: head.hash,
-      number: head.summary.number,
-    });
-  if (!(await hasWritten(head.summary.repository, head.summary.number, source))) throw otherHistory(behind);
+  const { timeline, number } = head.summary;
+  const isOwn = await hasWritten(head.summary.repository, number, source);
+  if (timeline === source.timeline())
+    throw new RolledBackError(
+      `${behind} Its data was put back, or it is a copy.`,
+      { hash: head.hash, number },
+      isOwn,
+    );
+  if (!isOwn) throw otherHistory(behind);
   throw new ReplacedError(
     `${behind} Another server has replaced it. Restore the repository; to keep this state instead, run lockholm recover --keep, and give it a new repository`,
   );

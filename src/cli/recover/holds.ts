@@ -32,7 +32,7 @@ const KEEP =
   'This keeps the database as it is, begins a new log, and suspends all accounts until they are reviewed.';
 const FORWARD =
   'This rolls it forward to that point, which brings back every key, right and object up to then. Later calls, if there were any, are lost. ' +
-  'If it is a copy, stop it instead. If a copy has run while it was off, it would get the changes and deletions of that copy: see docs/operate/recover.md.\n' +
+  'If it is a copy, stop it instead. If a copy wrote to the repository meanwhile, this takes over its changes and deletions: see docs/operate/recover.md.\n' +
   'A new log then begins: sessions end, witnesses need its key, and each tenant’s check fails until it is run with --accept-loss.';
 
 /** Returns the hold of a server, or whether it is `serving` or `silent`. */
@@ -53,7 +53,10 @@ export async function findHoldStep(
     throw new Failure('This server is being rolled forward. Start it, and run lockholm recover.');
   if (keeps && isHeld(data)) return keepSingleServer(data);
   if (keeps && existsSync(storePath(data)))
-    throw new Failure('This server is not held. Run lockholm recover without --keep.', EXIT_USAGE);
+    throw new Failure(
+      'This server has stored no hold. Run lockholm recover without --keep, or start it with another repository.',
+      EXIT_USAGE,
+    );
   const hold = await askForHold(data);
   if (hold === 'silent' && keeps) return keepAtNextStart(data);
   if (typeof hold === 'string') return undefined;

@@ -77,7 +77,7 @@ const promote = (
   { RestoredTo, UpToDate }: { RestoredTo: string; UpToDate: boolean },
 ): Step => ({
   isAnnounced: true,
-  finding: `The server now has the state of ${RestoredTo}, and its accounts are suspended until this last step.`,
+  finding: `The server now has the state of ${RestoredTo}, and its accounts are still suspended.`,
   remedy: UpToDate
     ? 'This makes it the real server, stops any other that writes to its repository, and resumes all accounts.'
     : 'This accepts that later changes are lost, including revocations. Each account must then be resumed.',

@@ -15,6 +15,8 @@ import { endedUploads } from './sweep.ts';
 
 const PROBE_EVERY_MS = 10_000;
 const COLLECT_EVERY_MS = 3_600_000;
+/** A collection that the backup has held up is repeated after this time. */
+const RETRY_COLLECTION_MS = 30_000;
 
 export type UpkeepParts = Pick<Platform, 'rows' | 'clock' | 'guard' | 'log' | 'backup' | 'live'>;
 
@@ -126,8 +128,11 @@ export class BucketUpkeep {
     const now = await guard.trustedTime(clock.now());
     const graceMs = live.current.objectsGraceDays * DAY_MS;
     const settled = (await getClaim(rows))?.value.settled ?? 0;
-    const mayDelete = async () =>
-      (await this.#waitForBackups()) && !this.#isStopped && !signal.aborted && this.#verify();
+    const mayDelete = async () => {
+      if (await this.#waitForBackups()) return !this.#isStopped && !signal.aborted && this.#verify();
+      this.#nextCollection = performance.now() + RETRY_COLLECTION_MS;
+      return false;
+    };
     await collectUnused({ bucket: this.#bucket, rows, now, graceMs, settled, mayDelete });
   }
 }
