@@ -315,8 +315,11 @@ export class ContinuousBackup implements Backup {
     const { log, path } = this.#parts;
     if (problem !== undefined && this.#failure === undefined)
       log.error('the backup cannot continue', { path, problem });
-    if (problem === undefined && this.#failure !== undefined)
+    if (problem === undefined && this.#failure !== undefined) {
       log.info('the backup repository has caught up', { path });
+      // A repository that goes away during maintenance looks damaged, and only another run ends that alert.
+      if (this.#maintenanceFailure !== undefined) this.#nextMaintenance = 0;
+    }
     this.#failure = problem;
   }
 
