@@ -48,6 +48,7 @@ export interface ServerOptions {
 
 /** Servers that run side by side would compete for the console's default port. */
 const WITHOUT_CONSOLE = { LOCKHOLM_CONSOLE_LISTEN: 'off' };
+/** An earlier release refuses this setting. */
 const SNAPSHOTS_ANYWHERE = { LOCKHOLM_LONE_SNAPSHOTS: '/' };
 
 /** `npm run test:bucket` sets this to the endpoint and credentials file of a store, separated by a space. */
@@ -90,7 +91,12 @@ export async function startProcess(
     [options.program ?? lockholmMain, 'serve', '--data', data, '--listen', listen, ...args],
     {
       stdio: ['ignore', 'pipe', 'pipe'],
-      env: { ...programEnvironment, ...WITHOUT_CONSOLE, ...SNAPSHOTS_ANYWHERE, ...options.env },
+      env: {
+        ...programEnvironment,
+        ...WITHOUT_CONSOLE,
+        ...(options.program === undefined && SNAPSHOTS_ANYWHERE),
+        ...options.env,
+      },
     },
   );
   const exited = once(child, 'exit');
