@@ -29,6 +29,6 @@ VOLUME /data
 EXPOSE 4566
 EXPOSE 4567
 EXPOSE 10809
-HEALTHCHECK --interval=10s --start-period=30s --start-interval=500ms CMD ["lockholm", "wait", "--timeout", "5"]
+HEALTHCHECK --interval=10s --start-period=30s --start-interval=500ms CMD ["lockholm", "admin", "wait", "--timeout", "5"]
 ENTRYPOINT ["lockholm"]
 CMD ["serve"]

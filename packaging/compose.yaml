@@ -32,7 +32,7 @@ x-node: &node
   # The time for pending requests, for completing a backup (backup-stop-timeout), and 10 seconds.
   stop_grace_period: 150s
   healthcheck:
-    test: [CMD, lockholm, wait, --timeout, "5"]
+    test: [CMD, lockholm, admin, wait, --timeout, "5"]
     interval: 10s
     start_period: 60s
   depends_on:

@@ -88,7 +88,7 @@ groups:
           severity: critical
         annotations:
           summary: The server is sealed, and waits for its custodians or for the program of a slot.
-          description: "`lockholm seal show` says what it waits for. Custodians send their shares with `lockholm unseal`."
+          description: "`lockholm seal show` says what it waits for. Custodians send their shares with `lockholm seal unseal`."
       - alert: LockholmStartedOnRefusedRows
         expr: lockholm_problem{kind="StartedOnRefusedRows"} == 1
         for: 0m
@@ -175,8 +175,8 @@ groups:
           severity: critical
         annotations:
           summary: The disk has no space left for S3 uploads.
-          description: Enlarge the disk, or have tenants delete objects. `lockholm storage usage` shows which accounts use the
-            space, and `lockholm storage limit` limits them.
+          description: Enlarge the disk, or have tenants delete objects. `lockholm admin storage usage` shows which accounts use
+            the space, and `lockholm admin storage limit` limits them.
       - alert: LockholmObjectBucketFailing
         expr: lockholm_problem{kind="ObjectBucketFailing"} == 1
         for: 2m
@@ -212,8 +212,8 @@ groups:
         annotations:
           summary: A certificate or CA other than that of the API is expired or otherwise invalid, so new connections that need it
             fail.
-          description: Check the clock. `lockholm status` names the setting. Replace its files, and run `lockholm reload`. Only
-            `attestation-roots` needs a restart.
+          description: Check the clock. `lockholm status` names the setting. Replace its files, and run `lockholm admin reload`.
+            Only `attestation-roots` needs a restart.
       - alert: LockholmNoLeader
         expr: lockholm_problem{kind="NoLeader"} == 1
         for: 1m
@@ -257,7 +257,7 @@ groups:
           severity: critical
         annotations:
           summary: Rows of the database were put back or removed, so calls that need them fail.
-          description: Find out who can write to the database. `lockholm rows check` lists the rows, with the next steps.
+          description: Find out who can write to the database. `lockholm admin rows check` lists the rows, with the next steps.
       - alert: LockholmCheckpointFailing
         expr: lockholm_problem{kind="CheckpointFailing"} == 1
         for: 5m
@@ -369,9 +369,9 @@ groups:
           severity: warning
         annotations:
           summary: A disk has less than 10% and less than 50 GiB free.
-          description: Enlarge the disk before calls fail. `lockholm storage usage` shows what each account holds. The journal
-            grows without limit unless `journal-retention-days` is set. On nodes, raise `store-size` with the disk, and
-            run `lockholm reload`.
+          description: Enlarge the disk before calls fail. `lockholm admin storage usage` shows what each account holds. The
+            journal grows without limit unless `journal-retention-days` is set. On nodes, raise `store-size` with the
+            disk, and run `lockholm admin reload`.
       - alert: LockholmStoreSizeUnknown
         expr: lockholm_problem{kind="StoreSizeUnknown"} == 1
         for: 5m
@@ -398,7 +398,7 @@ groups:
         annotations:
           summary: A certificate has less than 14 days left, or a CA less than 90, and less than a quarter of its lifetime.
           description: Find out why it was not renewed. `lockholm status` names the setting. Replace its files, and run `lockholm
-            reload`. Only `attestation-roots` needs a restart.
+            admin reload`. Only `attestation-roots` needs a restart.
       - alert: LockholmAuthenticationFailures
         expr: lockholm_problem{kind="AuthenticationFailures"} == 1
         for: 10m
@@ -451,8 +451,8 @@ groups:
           severity: warning
         annotations:
           summary: This node was started with other settings than those that all nodes share.
-          description: If its own values are right, run `lockholm reload` on it to apply them to all. Otherwise correct them.
-            Restart each node that still reports this.
+          description: If its own values are right, run `lockholm admin reload` on it to apply them to all. Otherwise correct
+            them. Restart each node that still reports this.
       - alert: LockholmReviewsOverdue
         expr: lockholm_problem{kind="ReviewsOverdue"} == 1
         for: 0m
@@ -460,7 +460,7 @@ groups:
           severity: warning
         annotations:
           summary: Approved actions have awaited review for more than 30 days.
-          description: List them with `lockholm review`, and have a reviewer who took no part sign a finding on each.
+          description: List them with `lockholm custodians review`, and have a reviewer who took no part sign a finding on each.
       - alert: LockholmClockJumped
         expr: lockholm_problem{kind="ClockJumped"} == 1
         for: 5m
@@ -470,7 +470,7 @@ groups:
           summary: The clock jumped by more than a day, or the server was off for more than seven. Locks and retention do not
             expire.
           description: Compare the clock with another one. If it is wrong, correct it now, because scheduled deletions resume
-            within seven days. If it is right, run `lockholm clock acknowledge --yes`.
+            within seven days. If it is right, run `lockholm admin clock acknowledge --yes`.
       - alert: LockholmTilesLost
         expr: lockholm_problem{kind="TilesLost"} == 1
         for: 0m

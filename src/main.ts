@@ -1,12 +1,13 @@
 #!/usr/bin/env node
+/** The entry point of the `lockholm` command. */
 import type { Command } from 'commander';
 import type { BackupSettings } from './cli/backup/bucket.ts';
+import { type Register, registerCommands } from './cli/command-tree.ts';
 import { EXIT_USAGE, Failure } from './cli/failure.ts';
 import { type Flags, newProgram, resolveDataFolders, runProgram } from './cli/program.ts';
 import type { ServeFlag } from './cli/serve.ts';
 import { findSettingsFile } from './cli/settings-file.ts';
-import { registerVersion } from './cli/version.ts';
-/** The entry point of the `lockholm` command. */
+import { addVersionFlag, registerVersion } from './cli/version.ts';
 import { assertDefined } from './core/ids.ts';
 import { findUntrustedPart } from './core/trusted-path.ts';
 import { backupBucket } from './settings/backup.ts';
@@ -56,8 +57,7 @@ const backupSettings: BackupSettings = {
     (await import('./seal/supervisor/backup-key.ts')).openBackupKey(settingsFor(given), findShares),
 };
 
-/** The commands in help order. Each is imported lazily, because loading them all takes longer than most take to run. */
-const commands = new Map<string, (program: Command) => Promise<void>>([
+const commands = new Map<string, Register>([
   [
     'serve',
     async (program) => {
@@ -79,7 +79,7 @@ const commands = new Map<string, (program: Command) => Promise<void>>([
     },
   ],
   [
-    'hsm-host',
+    'hsm host',
     async (program) => {
       const { registerHsmHost } = await import('./cli/hsm-host.ts');
       registerHsmHost(program, {
@@ -93,7 +93,7 @@ const commands = new Map<string, (program: Command) => Promise<void>>([
     },
   ],
   [
-    'volume-host',
+    'volume host',
     async (program) =>
       (await import('./cli/volume-host.ts')).registerVolumeHost(program, {
         flags,
@@ -101,20 +101,18 @@ const commands = new Map<string, (program: Command) => Promise<void>>([
       }),
   ],
   ['init', async (program) => (await import('./cli/init.ts')).registerInit(program)],
-  ['wait', async (program) => (await import('./cli/wait.ts')).registerWait(program, settingsFor)],
   ['status', async (program) => (await import('./cli/status.ts')).registerStatus(program)],
-  ['reload', async (program) => (await import('./cli/reload.ts')).registerReload(program)],
   ['console', async (program) => (await import('./cli/console.ts')).registerConsole(program)],
   ['key', async (program) => (await import('./cli/key.ts')).registerKey(program)],
   ['key-store', async (program) => (await import('./cli/key-store.ts')).registerKeyStore(program)],
   ['xks', async (program) => (await import('./cli/xks.ts')).registerXks(program)],
   ['volume', async (program) => (await import('./cli/volume.ts')).registerVolume(program)],
   ['account', async (program) => (await import('./cli/account.ts')).registerAccount(program)],
-  ['access-key', async (program) => (await import('./cli/access-key.ts')).registerAccessKey(program)],
+  ['account access-key', async (program) => (await import('./cli/access-key.ts')).registerAccessKey(program)],
   ['custodians', async (program) => (await import('./cli/custodians.ts')).registerCustodians(program)],
-  ['approve', async (program) => (await import('./cli/approve.ts')).registerApprove(program)],
-  ['run', async (program) => (await import('./cli/run.ts')).registerRun(program)],
-  ['review', async (program) => (await import('./cli/review.ts')).registerReview(program)],
+  ['custodians approve', async (program) => (await import('./cli/approve.ts')).registerApprove(program)],
+  ['custodians run', async (program) => (await import('./cli/run.ts')).registerRun(program)],
+  ['custodians review', async (program) => (await import('./cli/review.ts')).registerReview(program)],
   ['audit', async (program) => (await import('./cli/audit.ts')).registerAudit(program)],
   ['backup', async (program) => (await import('./cli/backup.ts')).registerBackup(program, backupSettings)],
   ['recover', async (program) => (await import('./cli/recover.ts')).registerRecover(program, backupSettings)],
@@ -127,24 +125,41 @@ const commands = new Map<string, (program: Command) => Promise<void>>([
         return settings.seal;
       }),
   ],
-  ['upgrade', async (program) => (await import('./cli/upgrade.ts')).registerUpgrade(program, settingsFor)],
-  ['unseal', async (program) => (await import('./cli/unseal.ts')).registerUnseal(program)],
-  ['domain', async (program) => (await import('./cli/domain.ts')).registerDomain(program)],
-  ['storage', async (program) => (await import('./cli/storage.ts')).registerStorage(program)],
-  ['rekey', async (program) => (await import('./cli/rekey.ts')).registerRekey(program)],
+  ['seal unseal', async (program) => (await import('./cli/unseal.ts')).registerUnseal(program)],
+  ['key rekey', async (program) => (await import('./cli/rekey.ts')).registerRekey(program)],
   ['orders', async (program) => (await import('./cli/orders.ts')).registerOrders(program)],
-  ['rows', async (program) => (await import('./cli/rows.ts')).registerRows(program)],
-  ['clock', async (program) => (await import('./cli/clock.ts')).registerClock(program)],
   ['custody', async (program) => (await import('./cli/custody.ts')).registerCustody(program)],
   ['hsm', async (program) => (await import('./cli/hsm.ts')).registerHsm(program)],
   ['policy', async (program) => (await import('./cli/policy.ts')).registerPolicy(program)],
-  ['version', async () => undefined],
+  [
+    'admin',
+    async (program) =>
+      program.command('admin').description('reload, upgrade, storage limits, and other rare tasks'),
+  ],
+  ['admin wait', async (program) => (await import('./cli/wait.ts')).registerWait(program, settingsFor)],
+  ['admin reload', async (program) => (await import('./cli/reload.ts')).registerReload(program)],
+  [
+    'admin upgrade',
+    async (program) => (await import('./cli/upgrade.ts')).registerUpgrade(program, settingsFor),
+  ],
+  ['admin domain', async (program) => (await import('./cli/domain.ts')).registerDomain(program)],
+  ['admin storage', async (program) => (await import('./cli/storage.ts')).registerStorage(program)],
+  ['admin rows', async (program) => (await import('./cli/rows.ts')).registerRows(program)],
+  ['admin clock', async (program) => (await import('./cli/clock.ts')).registerClock(program)],
+  [
+    'admin completion',
+    async (program) =>
+      (await import('./cli/completion.ts')).registerCompletion(program, () => programFor([])),
+  ],
+  ['admin version', async (program) => registerVersion(program)],
 ]);
 
-const program = newProgram();
-const called = commands.get(argv[2] ?? '');
-// The help, and the hint after a wrong name, need all commands.
-for (const register of called === undefined ? commands.values() : [called]) await register(program);
-registerVersion(program);
+async function programFor(words: readonly string[]): Promise<Command> {
+  const program = addVersionFlag(newProgram());
+  await registerCommands(program, commands, words);
+  return program;
+}
+
+const program = await programFor(argv.slice(2));
 resolveDataFolders(program, (given) => settingsFor(given).data);
 process.exitCode = await runProgram(program, argv, env);

@@ -19,9 +19,9 @@ export function serverFlags({ data, profile, endpointUrl, region }: Target): rea
 export const commandLine = (target: Target, ...words: readonly string[]): string =>
   ['lockholm', ...words, ...serverFlags(target)].map(quoteForShell).join(' ');
 
-const API_COMMAND = /^lockholm (?:rekey|key(?:-store)? \w+|policy remove-statement|custody (?:ask|report))/;
+const API_COMMAND = /^lockholm (?:key(?:-store)? \w+|policy remove-statement|custody (?:ask|report))/;
 const AWS_COMMAND = /^aws \w+ [\w-]+/;
-const OPERATOR_COMMAND = /^lockholm (?:reload|[\w-]+ [\w-]+)/;
+const OPERATOR_COMMAND = /^lockholm (?:admin reload|(?:admin |account (?=access-key))?[\w-]+ [\w-]+)/;
 
 /** Adds the flags to a command that is already quoted, before any `--`. Other text is returned unchanged. */
 export function withTarget(line: string, target: Target): string {

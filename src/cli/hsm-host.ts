@@ -30,7 +30,7 @@ const KEYS = ['data', 'seal', 'listen', 'devices'];
 
 export function registerHsmHost(program: Command, { flags, start }: HsmHostParts): void {
   const command = program
-    .command('hsm-host')
+    .command('host')
     .description(
       'run the HSMs of a server that is on another machine, so that its operator does not control them',
     );

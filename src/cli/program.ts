@@ -1,7 +1,7 @@
 /** Builds the command line: parsing, the data folder, errors and exit codes. */
 import { lstatSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
-import { Command, CommanderError } from 'commander';
+import { Command, CommanderError, Help } from 'commander';
 import { EXIT_FAILURE, EXIT_USAGE, Failure, report } from './failure.ts';
 
 /** Flags as given on the command line, by option's name. */
@@ -11,7 +11,12 @@ export type Flags = Readonly<Record<string, string | undefined>>;
 export function newProgram(): Command {
   return new Command('lockholm')
     .description('Run and administer a server with the APIs of AWS KMS, CloudHSM, S3, EBS, IAM and STS.')
-    .helpCommand('help [command]', 'show the help of Lockholm or of a command')
+    .configureHelp({
+      // `help` works everywhere, and need not be listed.
+      visibleCommands: (command) =>
+        new Help().visibleCommands(command).filter((each) => each.name() !== 'help'),
+      subcommandTerm: (command) => new Help().subcommandTerm(command).replace(' [options]', ''),
+    })
     .showHelpAfterError('(--help lists them)')
     .configureOutput({ outputError: (text, write) => write(NO_PROFILE.test(text) ? NOT_FOR_TENANTS : text) })
     .exitOverride();

@@ -19,7 +19,7 @@ export function registerRecover(program: Command, settings: BackupSettings): voi
     .command('recover')
     .description('say what a server has lost or refuses, and bring it back into service')
     .option('--yes', 'do what is shown; without this, it is only shown')
-    .option('--rows <digest>', 'the refused rows to accept, as lockholm rows check names them')
+    .option('--rows <digest>', 'the refused rows to accept, as lockholm admin rows check names them')
     .option('--keep', 'keep the database as it is, and accept that later changes are lost')
     .option('--claim-bucket', 'become the owner of a disputed bucket, because no other copy will run again')
     .option('--new-log', 'accept the journal as it is, although the server finds nothing wrong with it');

@@ -1,4 +1,4 @@
-/** `lockholm rekey` (docs/reference/custody.md, "Moving data to another key"). The objects' own keys record its progress. */
+/** `lockholm key rekey` (docs/reference/custody.md, "Moving data to another key"). The objects' own keys record its progress. */
 
 import { type Command, InvalidArgumentError } from 'commander';
 import type { BackupDescription } from '../backup/operations/describe-backup.ts';
@@ -90,7 +90,7 @@ async function rekey(objects: string, options: Options): Promise<void> {
     ...[
       [
         'The database may still have the replaced objects’ wrapped keys. To erase them',
-        'lockholm storage erase',
+        'lockholm admin storage erase',
       ],
       ...(Backups?.map(backupStep) ?? [
         [

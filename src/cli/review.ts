@@ -48,7 +48,7 @@ export function registerReview(program: Command): void {
     if (id === undefined && isReading) return list(all ? actions : actions.filter(needsReview), json);
     const action = actions.find(({ statement }) => statement.id === id);
     if (action === undefined)
-      throw new Failure('Name an action by its id. To see all: lockholm review --all');
+      throw new Failure('Name an action by its id. To see all: lockholm custodians review --all');
     if (!isReading) return review(action, options);
     if (json) return printJson(action);
     showFile({
@@ -71,7 +71,9 @@ async function review(
   if (key) return submitFinding(data, await signFile(file, key, yes), json);
   if (!finding) throw incomplete();
   await createFile(finding, file);
-  printNotice('Sign the finding with lockholm approve, and record it with lockholm run.');
+  printNotice(
+    'Sign the finding with lockholm custodians approve, and record it with lockholm custodians run.',
+  );
 }
 
 export async function submitFinding(data: string, file: SignedFile, json = false): Promise<void> {

@@ -64,6 +64,7 @@ export function registerRun(program: Command): void {
     if (json) printJson(output);
     else await (followUp ?? showMembers)(output, data);
     if (operation === 'PutRules' && input.First) printNotice(ROTATE_NEXT);
-    if (needsReview(file)) printNotice(`The action stays open until it is reviewed: lockholm review ${id}`);
+    if (needsReview(file))
+      printNotice(`The action stays open until it is reviewed: lockholm custodians review ${id}`);
   });
 }

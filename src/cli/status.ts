@@ -176,7 +176,7 @@ function jobsText({ Jobs }: Status): readonly string[] {
     ? `; FAILING and retried: ${Jobs.Failing.join(', ')} (see job-failed in the log)`
     : '';
   const running = `${Jobs.Running} running${failing}`;
-  const delay = `object locks from before the server was off end ${Jobs.LockDelayHours} hours late, unless you run lockholm clock acknowledge`;
+  const delay = `object locks from before the server was off end ${Jobs.LockDelayHours} hours late, unless you run lockholm admin clock acknowledge`;
   const waiting = Jobs.Held.length > 0 ? [`WAITING: ${Jobs.Held.join(', ')}`] : [];
   if (Jobs.Clock === 'trusted')
     return [
@@ -188,7 +188,7 @@ function jobsText({ Jobs }: Status): readonly string[] {
     running,
     ...waiting,
     Jobs.Message ?? '',
-    'when the clock is right: lockholm clock acknowledge --yes',
+    'when the clock is right: lockholm admin clock acknowledge --yes',
   ];
 }
 

@@ -12,7 +12,7 @@ import { parsePath } from './path-argument.ts';
 import { addServerOptions } from './program.ts';
 import { describeSeal, type SealOptions, slotText } from './seal/show.ts';
 
-const WITH_AGE = 'lockholm seal share NAME | age --decrypt -i KEY-FILE | lockholm unseal';
+const WITH_AGE = 'lockholm seal share NAME | age --decrypt -i KEY-FILE | lockholm seal unseal';
 
 export function registerUnseal(program: Command): void {
   const command = program

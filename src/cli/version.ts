@@ -4,9 +4,11 @@ import { print, printJson } from './output.ts';
 
 const versionLine = (): string => `lockholm ${lockholmVersion()}, node ${process.versions.node}`;
 
-export function registerVersion(program: Command): void {
-  program.version(versionLine(), '--version', 'show the version of Lockholm and of the Node that runs it');
-  program
+export const addVersionFlag = (program: Command): Command =>
+  program.version(versionLine(), '--version', 'show the version of Lockholm and of its Node');
+
+export function registerVersion(admin: Command): void {
+  admin
     .command('version')
     .description('show the version of Lockholm and of the Node that runs it')
     .option('--json', 'print JSON')

@@ -25,9 +25,7 @@ export interface VolumeHostParts {
 const KEYS = ['data', 'listen', 'volume-listen'];
 
 export function registerVolumeHost(program: Command, { flags, start }: VolumeHostParts): void {
-  const command = program
-    .command('volume-host')
-    .description('keep the volumes and snapshots of several nodes');
+  const command = program.command('host').description('keep the volumes and snapshots of several nodes');
   addSettingFlags(
     command,
     flags.filter(({ key }) => KEYS.includes(key)),

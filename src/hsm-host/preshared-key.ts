@@ -13,7 +13,7 @@ import { replaceFileDurably } from '../platform/files/durable-file.ts';
 
 /** These values tell the two kinds of host apart, so that neither a key file nor an address fits the other. */
 export interface HostKind {
-  /** The command that runs it. */
+  /** The command that runs it, with a hyphen between its words. */
   readonly command: string;
   /** The noun for the things that it keeps, in the singular. */
   readonly noun: string;
@@ -115,7 +115,7 @@ export async function readPresharedKey(path: string, { command, noun } = HSM_HOS
     (error) => {
       const { code } = error as NodeJS.ErrnoException;
       throw new Error(
-        `${path} cannot be read (${code}). Copy the file ${command}-key to it: \`lockholm ${command}\` created it in its ` +
+        `${path} cannot be read (${code}). Copy the file ${command}-key to it: \`lockholm ${command.replace('-', ' ')}\` created it in its ` +
           `data folder, on the machine of the ${noun}s.`,
         { cause: error },
       );
@@ -132,7 +132,7 @@ export async function readPresharedKey(path: string, { command, noun } = HSM_HOS
     const [, creator, digits] = LINE.exec(await file.readFile('latin1')) ?? [];
     if (digits === undefined || creator !== command)
       throw new Error(
-        `${path} is damaged, or is not a key of \`lockholm ${command}\`. On a server, copy it again. On the machine of the ` +
+        `${path} is damaged, or is not a key of \`lockholm ${command.replace('-', ' ')}\`. On a server, copy it again. On the machine of the ` +
           `${noun}s, remove it: the next start creates a new key, which the server needs too.`,
       );
     return Buffer.from(digits, 'hex');

@@ -61,7 +61,7 @@ export const logProblems: Problems<WatchedLog, LogState> = {
       minutes: 0,
       summary: 'Rows of the database were put back or removed, so calls that need them fail.',
       advice:
-        'Find out who can write to the database. `lockholm rows check` lists the rows, with the next steps.',
+        'Find out who can write to the database. `lockholm admin rows check` lists the rows, with the next steps.',
       detect: ({ freshRows: { refused, mode } }) =>
         refused.size > 0 || mode === 'held' ? `${refused.size} found so far` : undefined,
     },

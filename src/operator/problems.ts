@@ -47,7 +47,7 @@ interface ServerState {
 }
 
 const HOW_TO_REPLACE =
-  '`lockholm status` names the setting. Replace its files, and run `lockholm reload`. Only `attestation-roots` needs a restart.';
+  '`lockholm status` names the setting. Replace its files, and run `lockholm admin reload`. Only `attestation-roots` needs a restart.';
 const LOW_BYTES = 50 * 1024 ** 3;
 
 export const serverProblems = {
@@ -164,8 +164,8 @@ export const serverProblems = {
       minutes: 10,
       summary: 'A disk has less than 10% and less than 50 GiB free.',
       advice:
-        'Enlarge the disk before calls fail. `lockholm storage usage` shows what each account holds. ' +
-        'The journal grows without limit unless `journal-retention-days` is set. On nodes, raise `store-size` with the disk, and run `lockholm reload`.',
+        'Enlarge the disk before calls fail. `lockholm admin storage usage` shows what each account holds. ' +
+        'The journal grows without limit unless `journal-retention-days` is set. On nodes, raise `store-size` with the disk, and run `lockholm admin reload`.',
       detect: ({ measureDisks }) =>
         idsWhere(measureDisks(), ({ bytes, total }) => bytes < Math.min(total / 10, LOW_BYTES)),
     },
@@ -246,7 +246,7 @@ export const serverProblems = {
       minutes: 15,
       summary: 'This node was started with other settings than those that all nodes share.',
       advice:
-        'If its own values are right, run `lockholm reload` on it to apply them to all. Otherwise correct them. ' +
+        'If its own values are right, run `lockholm admin reload` on it to apply them to all. Otherwise correct them. ' +
         'Restart each node that still reports this.',
       detect: ({ sharedSettings }, state) =>
         listed([...(sharedSettings?.differing() ?? []), ...(state?.hasOtherBackup ? ['backup'] : [])]),
@@ -256,7 +256,7 @@ export const serverProblems = {
       minutes: 0,
       summary: 'Approved actions have awaited review for more than 30 days.',
       advice:
-        'List them with `lockholm review`, and have a reviewer who took no part sign a finding on each.',
+        'List them with `lockholm custodians review`, and have a reviewer who took no part sign a finding on each.',
       detect: (_, state) => (state?.overdueReviews ? `${state.overdueReviews} overdue` : undefined),
     },
     ClockJumped: {
@@ -266,7 +266,7 @@ export const serverProblems = {
         'The clock jumped by more than a day, or the server was off for more than seven. Locks and retention do not expire.',
       advice:
         'Compare the clock with another one. If it is wrong, correct it now, because scheduled deletions resume within seven ' +
-        'days. If it is right, run `lockholm clock acknowledge --yes`.',
+        'days. If it is right, run `lockholm admin clock acknowledge --yes`.',
       detect({ jobs }) {
         const { needsOperator, message } = jobs.status();
         return needsOperator && message;

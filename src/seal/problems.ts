@@ -12,7 +12,7 @@ export const sealProblems = {
       minutes: 2,
       summary: 'The server is sealed, and waits for its custodians or for the program of a slot.',
       advice:
-        '`lockholm seal show` says what it waits for. Custodians send their shares with `lockholm unseal`.',
+        '`lockholm seal show` says what it waits for. Custodians send their shares with `lockholm seal unseal`.',
       // A sealed server has no front, so the supervisor reports this (server/sealed.ts).
       detect: () => undefined,
     },

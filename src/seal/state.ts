@@ -114,7 +114,7 @@ export function missingShares({ Threshold = 0, Custodians = [] }: SlotState): st
 export function waitingFor({ Slots }: SealState): string {
   const ways = Slots.map((slot) =>
     slot.Kind === 'quorum'
-      ? `${missingShares(slot)} to run \`lockholm unseal\``
+      ? `${missingShares(slot)} to run \`lockholm seal unseal\``
       : `the slot ${slot.Id} (${slot.Problem ?? 'its program has not finished'})`,
   );
   return `The server is sealed. It waits for ${ways.join(', or for ')}.`;

@@ -1,5 +1,5 @@
 /**
- * `lockholm hsm-host`: runs HSMs on a machine of their own, for a server on another machine. The owner of this machine
+ * `lockholm hsm host`: runs HSMs on a machine of their own, for a server on another machine. The owner of this machine
  * owns the HSMs.
  */
 

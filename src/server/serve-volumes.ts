@@ -1,4 +1,4 @@
-/** `lockholm volume-host`: keeps the volumes and snapshots of several nodes (docs/operate/volume-host.md). */
+/** `lockholm volume host`: keeps the volumes and snapshots of several nodes (docs/operate/volume-host.md). */
 import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';

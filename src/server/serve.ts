@@ -171,7 +171,7 @@ async function claimDataFolder(settings: Settings): Promise<{ data: string; unlo
   if (!holdsData(data) && existsSync(hsmsPath(data)))
     throw new DataFolderError(
       'foreign',
-      `${data} belongs to \`lockholm hsm-host\`: choose another one with --data`,
+      `${data} belongs to \`lockholm hsm host\`: choose another one with --data`,
     );
   const unlock = await lockDataFolder(data, 'lock');
   if (!holdsData(data) && !existsSync(settings.seal)) await createSeal(settings);

@@ -62,7 +62,7 @@ const hostList: Parser<readonly HsmHostSetting[]> = (raw, folder) => {
 export const hsmHostRows: readonly SettingRow[] = [
   row('hsmHost', {
     takes: '<host:port>',
-    description: 'the address of `lockholm hsm-host`, if the HSMs are on another machine',
+    description: 'the address of `lockholm hsm host`, if the HSMs are on another machine',
     default: '',
     defaultText: 'this machine',
     parse: (raw, folder) => (raw === '' ? null : listenAddress(raw, folder)),
@@ -71,7 +71,7 @@ export const hsmHostRows: readonly SettingRow[] = [
   }),
   row('hsmHostKey', {
     takes: '<file>',
-    description: 'a copy of the key file that `lockholm hsm-host` created there',
+    description: 'a copy of the key file that `lockholm hsm host` created there',
     default: (data) => join(data, 'hsm-host-key'),
     defaultText: '<data>/hsm-host-key',
     parse: path,

@@ -42,7 +42,7 @@ export class SharedSettings {
     if (names.length > 0)
       log.warn('settings are not applied, because the database has other values for all nodes', {
         settings: names,
-        advice: 'to apply the values of this node to all, run lockholm reload here',
+        advice: 'to apply the values of this node to all, run lockholm admin reload here',
       });
     return settings;
   }

@@ -36,7 +36,7 @@ export interface Settings extends ServiceSettings {
   readonly xksClientName: string | null;
   /** Null: derived from `listen`. */
   readonly volumeListen: ListenAddress | null;
-  /** The address of `lockholm volume-host`, and the absolute path of a copy of its pre-shared key. */
+  /** The address of `lockholm volume host`, and the absolute path of a copy of its pre-shared key. */
   readonly volumeHost: ListenAddress | null;
   readonly volumeHostKey: string;
   /** Like `dev`, but also allows listening on addresses that other machines can reach. */
@@ -83,7 +83,7 @@ export interface Settings extends ServiceSettings {
   readonly maxConnectionsPerAddress: number;
   /** The addresses and networks of proxies whose forwarding headers are trusted. */
   readonly trustedProxies: readonly string[];
-  /** The address of `lockholm hsm-host`; null if the HSMs are on this machine. */
+  /** The address of `lockholm hsm host`; null if the HSMs are on this machine. */
   readonly hsmHost: ListenAddress | null;
   /** Absolute path of a copy of the host's pre-shared key. */
   readonly hsmHostKey: string;

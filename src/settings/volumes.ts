@@ -16,7 +16,7 @@ export const volumeRows: readonly SettingRow[] = [
   }),
   row('volumeHost', {
     takes: '<host:port>',
-    description: 'the address of `lockholm volume-host`, which keeps the volumes of several nodes',
+    description: 'the address of `lockholm volume host`, which keeps the volumes of several nodes',
     default: '',
     defaultText: 'none',
     parse: (raw, folder) => (raw === '' ? null : listenAddress(raw, folder)),
@@ -26,7 +26,7 @@ export const volumeRows: readonly SettingRow[] = [
   }),
   row('volumeHostKey', {
     takes: '<file>',
-    description: 'a copy of the key file that `lockholm volume-host` created there',
+    description: 'a copy of the key file that `lockholm volume host` created there',
     default: (data) => join(data, 'volume-host-key'),
     defaultText: '<data>/volume-host-key',
     parse: path,

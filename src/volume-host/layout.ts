@@ -19,7 +19,7 @@ export const isId = (text: string): boolean => /^[a-z0-9][a-z0-9-]{0,99}$/.test(
 export const volumesPath = (data: string): string => join(data, 'volumes');
 /** The folder of the manifests that backups keep beside their images, relative to a data folder. */
 export const CAPTURES_FOLDER = 'volume-captures';
-/** Only the data folder of `lockholm volume-host` has this file. */
+/** Only the data folder of `lockholm volume host` has this file. */
 export const hostIdPath = (data: string): string => join(volumesPath(data), 'host.id');
 
 export const VOLUME_HOST: HostKind = { command: 'volume-host', noun: 'volume', version: 2 };

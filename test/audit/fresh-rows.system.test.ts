@@ -126,7 +126,7 @@ for (const open of [onSqlite, onPostgres])
       const Policy = JSON.stringify({ Version: '2012-10-17', Statement });
       await client().send(new kms.PutKeyPolicyCommand({ KeyId: denied, Policy }));
       await client().send(new kms.DeleteAliasCommand({ AliasName: 'alias/deleted' }));
-      assert.equal((await run(server, 'rows', 'check')).code, 0);
+      assert.equal((await run(server, 'admin', 'rows', 'check')).code, 0);
       await server.kill();
       await target.edit(putBack("tbl IN ('access-key', 'key', 'alias')"));
       await target.edit("DELETE FROM ROWS WHERE tbl = 'alias' AND id LIKE '%hidden'");
@@ -152,7 +152,7 @@ for (const open of [onSqlite, onPostgres])
       const { AdminEndpoint } = await callOperator(server.data, 'GetStatus', {});
       const metrics = await (await fetch(`${AdminEndpoint}/metrics`)).text();
       assert.match(metrics, /^lockholm_problem\{kind="RowsRefused"[^}]*\} 1$/m);
-      const { code, stderr } = await run(server, 'rows', 'check');
+      const { code, stderr } = await run(server, 'admin', 'rows', 'check');
       assert.equal(code, 1);
       assert.match(stderr, /digest \w{32}.*lockholm recover/);
       const verified = await verifyAs(credentials, '--events');

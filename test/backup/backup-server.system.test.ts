@@ -133,7 +133,7 @@ test('commands print JSON, and fail with a message that says what to do', async 
       server.data,
     ],
     [/make that folder first/, 'backup', 'create', path('no/where'), '--data', server.data],
-    [/not ready after 0.1 s/, 'wait', '--timeout', '0.1', '--data', path('data')],
+    [/not ready after 0.1 s/, 'admin', 'wait', '--timeout', '0.1', '--data', path('data')],
     [/No server runs/, 'backup', 'create', path('x'), '--data', path('data')],
   ];
   for (const [message, ...args] of failing) {
@@ -146,7 +146,7 @@ test('commands print JSON, and fail with a message that says what to do', async 
 });
 
 const waitForRotation = () =>
-  spawn(process.execPath, [lockholmMain, 'domain', 'rotate', '--wait', '--data', server.data], {
+  spawn(process.execPath, [lockholmMain, 'admin', 'domain', 'rotate', '--wait', '--data', server.data], {
     stdio: ['ignore', 'ignore', 'pipe'],
   });
 
@@ -154,19 +154,19 @@ test('a domain key rotation is shown, and continues after its command is interru
   const waiting = waitForRotation();
   const ended = once(waiting, 'close');
   const said = waiting.stderr.setEncoding('utf8').toArray();
-  const show = () => succeeds('domain', 'show', '--data', server.data);
+  const show = () => succeeds('admin', 'domain', 'show', '--data', server.data);
   let shown = await show();
   while (/^rotation +none/m.test(shown)) shown = await show();
   waiting.kill('SIGINT');
   assert.deepEqual(await ended, [130, null]);
   assert.match(
     (await said).join(''),
-    /^lockholm: The rotation continues in the server\. .*lockholm domain show$/m,
+    /^lockholm: The rotation continues in the server\. .*lockholm admin domain show$/m,
   );
   shown = await show();
   assert.match(shown, /^epoch/m);
   assert.match(shown, /^rotation +(?!none)/m);
-  const again = await lockholm(['domain', 'rotate', '--data', server.data]);
+  const again = await lockholm(['admin', 'domain', 'rotate', '--data', server.data]);
   assert.equal(again.code, 1);
   assert.match(again.stderr, /under way/);
 

@@ -210,7 +210,7 @@ test('during an outage S3 answers 503, monitoring shows it, and keys are created
   await waitFor('the alert', async () => (await status()).includes('ObjectBucketFailing'));
   assert.ok((await status()).includes(`${bucket.url} at ${proxy.endpoint}\n`));
   succeeded(await kms('CreateKey', {}));
-  const check = await lockholm(['storage', 'check', '--data', data]);
+  const check = await lockholm(['admin', 'storage', 'check', '--data', data]);
   assert.match(check.stderr, /ended early/);
   assert.doesNotMatch(check.stdout, /are damaged|No damage/);
   await server.stop();
@@ -284,7 +284,9 @@ test('changed, swapped and missing content is refused, and named by the check', 
   await upstream.remove(missing);
   const codes = await Promise.all(names.map(async (name) => (await s3('GET', `/${name}`)).code));
   assert.deepEqual(codes, ['ObjectAltered', 'ObjectAltered', 'ObjectContentMissing', 'ObjectAltered']);
-  const { Problems } = JSON.parse((await lockholm(['storage', 'check', '--json', '--data', data])).stdout);
+  const { Problems } = JSON.parse(
+    (await lockholm(['admin', 'storage', 'check', '--json', '--data', data])).stdout,
+  );
   assert.deepEqual(
     Problems.map((problem: { Object: string }) => problem.Object),
     names.map((name) => `confidential/${name}`),
@@ -307,7 +309,7 @@ test('the page moves objects to a folder and back, and those of packs survive a 
       'lockholm backup promote --data second\nlockholm account resume $ACCOUNT --yes --data second\nfill second\n$&',
     );
   const back = `lockholm backup create snapshots/3 --data third; lockholm backup restore snapshots/3 --data fourth
-    serve --data fourth --seal third/seal; lockholm wait --data fourth; lockholm storage check --data fourth
+    serve --data fourth --seal third/seal; lockholm admin wait --data fourth; lockholm admin storage check --data fourth
     lockholm custody report s3://moved --data fourth`;
   const env = {
     ...programEnvironment,

@@ -57,10 +57,10 @@ test('objects are readable after `rekey` and `storage erase`, without their earl
     succeeded(await s3('PUT', `/files/${name}`, { body: objects[name], headers }));
   await site.putMultipart('/files/joined');
   assert.match(
-    await run('rekey', 's3://files', '--key', later, '--data', path('data')),
+    await run('key', 'rekey', 's3://files', '--key', later, '--data', path('data')),
     /Re-encrypted under \S+ 3\..*provider of backup repo may keep/s,
   );
-  await run('storage', 'erase', '--data', path('data'));
+  await run('admin', 'storage', 'erase', '--data', path('data'));
   await kms('DisableKey', { KeyId: earlier });
   await assertReadable();
 });

@@ -11,10 +11,16 @@ test('a printed command gets those flags of the current one that it accepts', ()
       "lockholm policy remove-statement --profile 'a $&' ARN -- -x",
     ],
     ['aws kms revoke-grant', { ...operator, ...tenant }, "aws kms revoke-grant --profile 'a $&'"],
-    ['lockholm storage erase', tenant, 'Ask the operator to run: lockholm storage erase'],
+    ['lockholm admin storage erase', tenant, 'Ask the operator to run: lockholm admin storage erase'],
     ['lockholm hsm key list --user NAME', tenant],
     ['lockholm hsm key list', operator, 'lockholm hsm key list --data /srv/data'],
-    ['lockholm reload', operator, 'lockholm reload --data /srv/data'],
+    ['lockholm admin storage erase', operator, 'lockholm admin storage erase --data /srv/data'],
+    [
+      'lockholm account access-key deactivate A',
+      operator,
+      'lockholm account access-key deactivate --data /srv/data A',
+    ],
+    ['lockholm admin reload', operator, 'lockholm admin reload --data /srv/data'],
     [
       'lockholm custody declare --seal KEEPER',
       operator,

@@ -40,37 +40,28 @@ interface Made {
 }
 
 test('version prints the version', async () => {
-  const { stdout } = await run('version');
+  const { stdout } = await run('admin', 'version');
   assert.equal(stdout, `lockholm ${lockholmVersion()}, node ${process.versions.node}\n`);
-  assert.deepEqual(await json('version'), { lockholm: lockholmVersion(), node: process.versions.node });
+  assert.deepEqual(await json('admin', 'version'), {
+    lockholm: lockholmVersion(),
+    node: process.versions.node,
+  });
 });
 
 test('help and version work as commands and as flags', async () => {
   const [byWord, byFlag] = [await run('help'), await run('--help')];
   assert.deepEqual([byWord.code, byWord.stdout], [0, byFlag.stdout]);
   assert.match((await run('help', 'status')).stdout, /^Usage: lockholm status/);
-  assert.deepEqual(await run('--version'), await run('version'));
+  assert.deepEqual(await run('--version'), await run('admin', 'version'));
 });
 
 test('help exits with 0, and an invalid command line with 2', async () => {
   const help = await run('--help');
   assert.equal(help.code, 0);
-  for (const command of [
-    'serve',
-    'status',
-    'account',
-    'access-key',
-    'audit',
-    'backup',
-    'clock',
-    'custody',
-    'domain',
-    'hsm',
-    'storage',
-    'version',
-  ]) {
-    assert.match(help.stdout, new RegExp(`^  ${command}\\b`, 'm'));
-  }
+  assert.deepEqual(help.stdout.match(/^\w+:$/gm), ['Options:', 'Start:', 'Use:', 'Ask:', 'Operate:']);
+  assert.ok((help.stdout.match(/^ {2}[a-z]/gm) ?? []).length <= 20);
+  await fails(2, /is now: lockholm admin storage$/m, ...'storage erase --yes'.split(' '));
+  await fails(2, /is now: lockholm hsm host$/m, ...'hsm-host --listen :1'.split(' '));
   await fails(2, /unknown option '--bogus'/, 'status', '--bogus');
   await fails(2, /unknown command 'statsu'[\s\S]*status/, 'statsu');
   await fails(2, /missing required argument/, 'account', 'create-access-key');
@@ -81,8 +72,8 @@ test('common mistakes get an error that says what to do', async () => {
   await fails(2, /twelve digits.*lockholm account list/, 'account', 'create-access-key', 'shop');
   await fails(2, /lockholm orders list/, 'orders', 'show', '1234');
   await fails(2, /such as kms:Decrypt/, 'policy', 'who-can', 'decrypt', 'payroll');
-  await fails(2, /ask the operator/, 'storage', 'erase', '--profile', 'acme');
-  await fails(1, /^lockholm: none.json: no such file or directory$/m, 'run', 'none.json');
+  await fails(2, /ask the operator/, 'admin', 'storage', 'erase', '--profile', 'acme');
+  await fails(1, /^lockholm: none.json: no such file or directory$/m, 'custodians', 'run', 'none.json');
   await fails(1, /There is no profile acm\./, 'custody', 'report', '--profile', 'acm', '--data', '/nowhere');
 });
 
@@ -220,40 +211,51 @@ test('a new credentials file is accessible only to its owner', async () => {
 test('access keys are listed, named, disabled and enabled', async () => {
   const { AccountId, AccessKey } = await json<Made>('account', 'create');
   const id = AccessKey.AccessKeyId;
-  const statuses = async () => (await run('access-key', 'list', '--account', AccountId)).stdout;
+  const statuses = async () => (await run('account', 'access-key', 'list', '--account', AccountId)).stdout;
   assert.match(await statuses(), new RegExp(`^${id} +${AccountId} +Active`, 'm'));
   assert.match(
-    (await run('access-key', 'deactivate', id)).stdout,
+    (await run('account', 'access-key', 'deactivate', id)).stdout,
     new RegExp(`^${id} of account ${AccountId} is Inactive`),
   );
   assert.match(await statuses(), new RegExp(`^${id} +${AccountId} +Inactive`, 'm'));
-  await json('access-key', 'activate', id);
+  await json('account', 'access-key', 'activate', id);
   assert.match(await statuses(), new RegExp(`^${id} +${AccountId} +Active`, 'm'));
-  await fails(1, /no access key AKIAAAAAAAAAAAAAAAAA/, 'access-key', 'activate', 'AKIAAAAAAAAAAAAAAAAA');
+  await fails(
+    1,
+    /no access key AKIAAAAAAAAAAAAAAAAA/,
+    'account',
+    'access-key',
+    'activate',
+    'AKIAAAAAAAAAAAAAAAAA',
+  );
   await json('account', 'create-access-key', AccountId, '--name', 'nightly backup');
   for (const name of ['first', 'nightly backup'])
     assert.match(await statuses(), new RegExp(`Active .*  ${name}$`, 'm'));
-  assert.match((await run('access-key', 'rename', id, 'web shop')).stdout, /is named web shop\.\n$/);
+  assert.match(
+    (await run('account', 'access-key', 'rename', id, 'web shop')).stdout,
+    /is named web shop\.\n$/,
+  );
   assert.match(await statuses(), /Active .* web shop\n/);
 });
 
 test('acknowledging the clock requires confirmation that it is correct', async () => {
   const { clock, rows, runner } = operator;
-  assert.match((await run('clock', 'acknowledge')).stdout, /not in doubt/);
+  assert.match((await run('admin', 'clock', 'acknowledge')).stdout, /not in doubt/);
   await rows.commit(schedule({ id: 'k', kind: 'destroy', due: clock.time, payload: {} }));
   await runner.poll();
   clock.time += 2 * DAY_MS;
   await rows.commit(schedule({ id: 'k2', kind: 'destroy', due: clock.time, payload: {} }));
   await runner.poll();
   await runner.poll();
-  assert.match((await run('status')).stdout, /WAITING: destroy[\s\S]*lockholm clock acknowledge --yes/);
+  assert.match((await run('status')).stdout, /WAITING: destroy[\s\S]*lockholm admin clock acknowledge --yes/);
   await fails(
     2,
-    /In doubt: [\s\S]*Waiting: destroy[\s\S]*lockholm clock acknowledge --yes/,
+    /In doubt: [\s\S]*Waiting: destroy[\s\S]*lockholm admin clock acknowledge --yes/,
+    'admin',
     'clock',
     'acknowledge',
   );
-  assert.match((await run('clock', 'acknowledge', '--yes')).stdout, /is confirmed/);
+  assert.match((await run('admin', 'clock', 'acknowledge', '--yes')).stdout, /is confirmed/);
 });
 
 test('without a server, commands say how to start one', async () => {

@@ -32,15 +32,18 @@ async function run(expected: number, ...args: readonly string[]): Promise<string
 }
 
 test('commands find the settings, port and CA of a starting server without options', async () => {
-  assert.match(await run(0, 'wait', '--json'), /"https:/);
+  assert.match(await run(0, 'admin', 'wait', '--json'), /"https:/);
   assert.match(await run(0, 'key', 'list'), /There is no key/);
   writeFileSync(join(cwd, 'lockholm.yaml'), `${SETTINGS}key-quota: 7\n`);
-  assert.equal(await run(0, 'reload'), 'In force now: key-quota.\n');
+  assert.equal(await run(0, 'admin', 'reload'), 'In force now: key-quota.\n');
 });
 
 test('reload fails for a file that the server does not read', async () => {
   writeFileSync(join(cwd, 'other.yaml'), SETTINGS);
-  assert.match(await run(1, 'reload', '--config', 'other.yaml'), /other.yaml was not applied.*lockholm.yaml/);
+  assert.match(
+    await run(1, 'admin', 'reload', '--config', 'other.yaml'),
+    /other.yaml was not applied.*lockholm.yaml/,
+  );
 });
 
 test('status names the version of an older server', async () => {

@@ -103,7 +103,7 @@ test('an invalid setting prevents the start', async () => {
 });
 
 test('a running server reloads facts and settings, and lists those that need a restart', async () => {
-  const reload = () => lockholm(['reload', '--data', server.data]);
+  const reload = () => lockholm(['admin', 'reload', '--data', server.data]);
   const facts = async () =>
     JSON.parse((await lockholm(['status', '--data', server.data, '--json'])).stdout).Facts;
   writeFileSync(config, settings('CH', 2, 'max-connections: 77\nregions: [eu-central-1]\n'));
@@ -186,7 +186,7 @@ test('status distinguishes a running server from a stopped one', async () => {
 test('after a kill, the next server uses the same folder and account', async () => {
   const data = join(folder, 'killed');
   const killed = await startServer({ data });
-  const accounts = async () => (await lockholm(['access-key', 'list', '--data', data])).stdout;
+  const accounts = async () => (await lockholm(['account', 'access-key', 'list', '--data', data])).stdout;
   const before = await accounts();
   await killed.kill({ waitsForFront: false });
   const next = await startServer({ data });

@@ -108,7 +108,7 @@ test('the commands that are printed for an object with a hostile name run as pri
     run((line.exec(shown)?.[0] ?? assert.fail(shown)).replace('NEW_KEY', 'payroll'));
   const hint = /lockholm custody ask .*/.exec(await run('lockholm custody report "$(cat name)"'))?.[0];
   const advice = await run(`${hint} --steps`, 3);
-  const moved = await follow(advice, /lockholm rekey .*/);
+  const moved = await follow(advice, /lockholm key rekey .*/);
   assert.match(moved, /: 1\. Already under it: 0/);
   await follow(moved, /aws s3api .*/);
 });

@@ -98,7 +98,7 @@ test('a cached session ends when its role is deleted, even if the name is used a
 
 test('revoke-sessions ends cached and unused sessions, and a kill does not undo it', async () => {
   const [cached, unused] = [await newSession(), await newSession()];
-  const command = ['domain', 'revoke-sessions', '--data', data];
+  const command = ['admin', 'domain', 'revoke-sessions', '--data', data];
   assert.equal((await lockholm(command)).code, 2);
   assert.equal(await outcome(cached), 'accepted');
   assert.equal((await lockholm([...command, '--yes'])).code, 0);

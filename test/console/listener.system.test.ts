@@ -185,7 +185,10 @@ test('a session obtains no other credential, and ends at sign-out or revocation'
   await json('lockholm', 'Lockholm.EndConsoleSession');
   await assert.rejects(whoAmI(session), UNKNOWN);
   await whoAmI(other);
-  assert.equal((await lockholm(['domain', 'revoke-sessions', '--yes', '--data', server.data])).code, 0);
+  assert.equal(
+    (await lockholm(['admin', 'domain', 'revoke-sessions', '--yes', '--data', server.data])).code,
+    0,
+  );
   await assert.rejects(whoAmI(other), UNKNOWN);
 });
 

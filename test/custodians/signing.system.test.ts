@@ -22,7 +22,8 @@ async function approve(change: Partial<Statement>): Promise<string> {
     ...{ requester: 'ana', reason: 'a test', ...change },
   };
   await writeFile(path, JSON.stringify({ statement, signatures: [] }));
-  return (await lockholm(['approve', path, '--key', join(folder.path, 'missing'), '--yes'])).stderr;
+  return (await lockholm(['custodians', 'approve', path, '--key', join(folder.path, 'missing'), '--yes']))
+    .stderr;
 }
 
 test('no text can hide, or fake a line with control characters or by filling the width of the terminal', async () => {

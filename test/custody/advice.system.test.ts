@@ -157,7 +157,10 @@ test('a partner that has lost its trust loses its session', async () => {
     'for-now, then for-now',
   );
   await assert.rejects(attack, { name: 'DryRunOperationException' });
-  assert.equal(await follow('partner', KeyId, /^lockholm domain revoke-sessions --yes$/), 'for-now, then no');
+  assert.equal(
+    await follow('partner', KeyId, /^lockholm admin domain revoke-sessions --yes$/),
+    'for-now, then no',
+  );
   await assert.rejects(attack, ({ name }: Error) => name !== 'DryRunOperationException');
 });
 
@@ -244,12 +247,15 @@ test('a thief of the disk can use the credentials file, although the server list
 
 test('a former administrator can use later keys until access keys and sessions are replaced', async () => {
   await writeFile(join(server.folder, 'lockholm.yaml'), JSON.stringify({ facts: declared('bob') }));
-  await run('lockholm reload');
+  await run('lockholm admin reload');
   const KeyId = await newKey();
   assert.equal(
     await follow('ann', KeyId, /deactivate.*revoke-sessions/s, /access-key/),
     'not-known, then not-known',
   );
   await assert.rejects(kms.generateDataKey({ KeyId, NumberOfBytes: 16 }));
-  assert.equal(await follow('ann', KeyId, /^lockholm domain revoke-sessions --yes$/), 'not-known, then no');
+  assert.equal(
+    await follow('ann', KeyId, /^lockholm admin domain revoke-sessions --yes$/),
+    'not-known, then no',
+  );
 });

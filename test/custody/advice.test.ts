@@ -87,7 +87,7 @@ test('a former administrator may have the key, and the seal for later backups th
   };
   assert.deepEqual((await ask(time + 1)).steps.slice(0, 2), [
     'lockholm key create NEW_KEY',
-    'lockholm rekey s3://old --key NEW_KEY',
+    'lockholm key rekey s3://old --key NEW_KEY',
   ]);
   assert.equal((await ask(time - 1)).level, 'no');
   assert.equal(

@@ -185,7 +185,7 @@ test('a deleted copy counts until it is erased, whatever became of its bucket', 
   for (const path of ['/recreated', '/recreated/other']) await s3('PUT', path);
   const verdicts = () => Array.fromAsync(names, (name) => firm.verdict('partner', `${name}-source`));
   assert.deepEqual(await verdicts(), Array(4).fill('Not known'));
-  const { code, stderr } = await firm.server.command('storage', 'erase');
+  const { code, stderr } = await firm.server.command('admin', 'storage', 'erase');
   assert.equal(code, 0, stderr);
   assert.deepEqual(await verdicts(), Array(4).fill('No'));
 });
@@ -198,7 +198,7 @@ test('a bucket counts as under the key of a deleted object until that is erased'
   await s3('PUT', '/again/a', { body: 'secret', headers: under((await firm.key()).arn) });
   assert.equal(await firm.verdict('partner', 'again'), 'Yes');
   assert.equal(await tenantVerdict(firm.partner, 'again'), 'Yes');
-  const { code, stderr } = await firm.server.command('storage', 'erase');
+  const { code, stderr } = await firm.server.command('admin', 'storage', 'erase');
   assert.equal(code, 0, stderr);
   assert.equal(await firm.verdict('partner', 'again'), 'No');
 });

@@ -191,7 +191,7 @@ test('real attempts by each actor obtain no more than the report states', async 
   // Staff has no access key of the account, and makes one.
   const [, used = ''] =
     /aws_access_key_id = (\w+)/.exec(await readFile(server.credentialsFile, 'utf8')) ?? [];
-  assert.equal((await server.command('access-key', 'deactivate', used)).code, 0);
+  assert.equal((await server.command('account', 'access-key', 'deactivate', used)).code, 0);
   const [found] = (await server.report(KeyId)).subjects;
   const made = await server.command('account', 'create-access-key', '000000000000', '--json');
   const { AccessKey } = JSON.parse(made.stdout || '{}');
@@ -203,7 +203,7 @@ test('real attempts by each actor obtain no more than the report states', async 
   const { Plaintext: got = [] } = await staff.send(new DecryptCommand({ CiphertextBlob }));
   staff.destroy();
   assert.deepEqual(Buffer.from(got), Plaintext);
-  assert.equal((await server.command('access-key', 'activate', used)).code, 0);
+  assert.equal((await server.command('account', 'access-key', 'activate', used)).code, 0);
 
   assertAlone(found, 'M', 'service-account', 'operator-as-one', 'thief-of-disk');
   assertAlone(found, 'U', 'staff');

@@ -212,7 +212,7 @@ test('a database of an earlier schema is neither opened nor upgraded', async (t)
   await open(t, url);
   await sql(url, 'UPDATE lockholm.head SET schema = 8');
   await assert.rejects(open(t, url), isCode('earlier-schema'));
-  const { code, stderr } = await lockholm(['upgrade', '--store', url]);
+  const { code, stderr } = await lockholm(['admin', 'upgrade', '--store', url]);
   assert.equal(code, 1);
   assert.match(stderr, /commit 3af76ff0/);
 });

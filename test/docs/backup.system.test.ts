@@ -15,7 +15,7 @@ test('set-up, drill, disaster, move and going back in time work, and keep the ce
     .join('WHEN=$(date -u +%FT%TZ)\n')
     .replaceAll('/mnt', cwd)
     .replace('account resume', '$& --yes')
-    .replace(/^lockholm wait --data drill$/m, '$&\nlockholm status --data drill')
+    .replace(/^lockholm admin wait --data drill$/m, '$&\nlockholm status --data drill')
     .replace(/^lockholm (serve .*) &$/gm, '$1');
   const env = {
     ...programEnvironment,

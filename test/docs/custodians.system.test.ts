@@ -49,11 +49,11 @@ test('a tenant sees an announced recipient and cancels it; requests and findings
   const { stdout } = await shell(`
     tenant() { AWS_SHARED_CREDENTIALS_FILE=tenant-credentials lockholm account recipient "$@" \\
       --profile lockholm-111122223333 --region us-east-1 --endpoint-url ${server.endpoint}; }
-    sign() { lockholm approve - --yes --key $1; }
+    sign() { lockholm custodians approve - --yes --key $1; }
     lockholm account announce-recipient 111122223333 $(age-keygen | age-keygen -y) --request - --by ana --reason lost |
-      sign ana | sign ben | lockholm run -
-    lockholm review $(lockholm review | awk '/Announce/ { print $1 }') --verdict unjustified --note no --finding - |
-      sign cho | lockholm run -
+      sign ana | sign ben | lockholm custodians run -
+    lockholm custodians review $(lockholm custodians review | awk '/Announce/ { print $1 }') --verdict unjustified --note no --finding - |
+      sign cho | lockholm custodians run -
     tenant
     tenant $(age-keygen -y tenant.key)`);
   assert.match(

@@ -128,7 +128,7 @@ test('a newer node waits for the upgrade, after which older nodes answer 503 and
   const started = endpointOf(newer);
   const probe = (path: string) => fetch(`http://${admin}/${path}`).catch(() => undefined);
   await Promise.race([started, until(async () => (await probe('livez'))?.status === 200)]);
-  assert.match((await (await probe('readyz'))?.text()) ?? '', /run lockholm upgrade/);
+  assert.match((await (await probe('readyz'))?.text()) ?? '', /run lockholm admin upgrade/);
 
   const onOlder = kmsOf(older.endpoint, cluster.credentials);
   const KeyId = (await onOlder.createKey({})).KeyMetadata?.KeyId;
@@ -139,7 +139,10 @@ test('a newer node waits for the upgrade, after which older nodes answer 503 and
   const pending = request(older.endpoint, { method: 'POST', headers });
   const answered = once(pending, 'response');
   await once(pending, 'continue');
-  const script = [lockholmFunction.replace(lockholmMain, main), blockWith('upgrading', 'lockholm upgrade')];
+  const script = [
+    lockholmFunction.replace(lockholmMain, main),
+    blockWith('upgrading', 'lockholm admin upgrade'),
+  ];
   const upgraded = await runShell(script.join('\n'), { cwd, env });
   assert.match(upgraded.stdout, /now has schema/, upgraded.stderr);
   await until(async () => older.logged().includes('the node stops'));
@@ -151,7 +154,7 @@ test('a newer node waits for the upgrade, after which older nodes answer 503 and
   await sql(url, 'SELECT FROM lockholm.added');
   const decrypted = await kmsOf(await started, cluster.credentials).decrypt({ CiphertextBlob });
   assert.deepEqual(Buffer.from(decrypted.Plaintext ?? []), Plaintext);
-  assert.match((await lockholm(['upgrade', '--store', url])).stderr, /cannot be put back/);
+  assert.match((await lockholm(['admin', 'upgrade', '--store', url])).stderr, /cannot be put back/);
 });
 
 function isRunning(pid: number): boolean {

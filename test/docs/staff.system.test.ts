@@ -71,7 +71,10 @@ test('staff run commands under their own user, but get no credential, seal or ba
   const page = here(readFileSync(join(root, 'docs/operate/staff.md'), 'utf8'));
   for (const [, line = ''] of page.matchAll(/^lockholm (.*)/gm)) assert.equal(command(line).status, 0, line);
   assert.match(command(`account list --data ${folder}`, NOBODY).stderr, /You may not use the server/);
-  assert.match(command(`access-key activate ${reactivation.AccessKeyId} --data ${folder}`).stderr, /approv/);
+  assert.match(
+    command(`account access-key activate ${reactivation.AccessKeyId} --data ${folder}`).stderr,
+    /approv/,
+  );
   assert.equal(command(`backup create ${folder}/copy --data ${folder}`).status, 0);
   for (const file of [`${server.data}/seal`, server.credentialsFile, `${folder}/copy/repository.json`])
     assert.match(runAs(STAFF_GROUP, '--eval', `fs.readFileSync('${file}')`).stderr, /EACCES/);

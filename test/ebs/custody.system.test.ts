@@ -128,7 +128,7 @@ test('the advice to prune the backup ends what an earlier key of another account
     assert.equal(code, 0, stderr);
     levels.push(`${step}: ${await level(OTHER, 's3://moved')}`);
   }
-  assert.deepEqual(levels, ['lockholm storage erase: for-now', 'lockholm backup prune --now: no']);
+  assert.deepEqual(levels, ['lockholm admin storage erase: for-now', 'lockholm backup prune --now: no']);
 });
 
 test('a tenant asks only about its own volumes, and gets no "No" about content from another account', async () => {

@@ -1,4 +1,4 @@
-/** Two nodes and `lockholm volume-host`, started as docs/operate/volume-host.md says. The tests run in order. */
+/** Two nodes and `lockholm volume host`, started as docs/operate/volume-host.md says. The tests run in order. */
 
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -301,5 +301,5 @@ test('a host refuses a second server, even after a restart', async (t) => {
 });
 
 test('the key is not accepted as that of an HSM host', async () => {
-  await assert.rejects(readPresharedKey(keyFile), /not a key of `lockholm hsm-host`/);
+  await assert.rejects(readPresharedKey(keyFile), /not a key of `lockholm hsm host`/);
 });

@@ -1,4 +1,4 @@
-/** Several nodes on PostgreSQL with one `lockholm hsm-host`. The tests run in their order. */
+/** Several nodes on PostgreSQL with one `lockholm hsm host`. The tests run in their order. */
 import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

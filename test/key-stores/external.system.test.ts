@@ -72,7 +72,7 @@ test('the commands of the page work once the operator has allowed the address', 
   assert.match((await shell(script)).stderr, /needs an entry in the server's xks-allow-list/);
   assert.equal(proxy.connections, 0);
   await allow('127.0.0.1');
-  await succeeds(server.command('reload'));
+  await succeeds(server.command('admin', 'reload'));
   const shown = await succeeds(shell(`${script}\nlockholm key-store list`));
   assert.match(shown, /is DISCONNECTED. KMS refuses to use its keys, but keeps the credential/);
   assert.match(shown, /home +cks-\w+ +https:\/\/localhost +CONNECTED/);
@@ -158,7 +158,7 @@ test(
   'the store works after a rotation of the domain key and a restore, but not during a drill',
   needsOneServer('restores a data folder'),
   async () => {
-    await succeeds(server.command('domain', 'rotate', '--wait'));
+    await succeeds(server.command('admin', 'domain', 'rotate', '--wait'));
     assert.equal(await decrypt(), 'text');
     await succeeds(server.command('backup', 'create', path('backup')));
     const data = path('restored');

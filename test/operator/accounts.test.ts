@@ -121,7 +121,11 @@ test('a missing account or access key is reported with advice', async () => {
   );
   await refused('ListAccessKeys', { AccountId: '555555555555' }, /no account 555555555555/);
   const unknown = { AccessKeyId: 'AKIAAAAAAAAAAAAAAAAA', Status: 'Active' };
-  await refused('UpdateAccessKey', unknown, /no access key AKIAAAAAAAAAAAAAAAAA.*lockholm access-key list/);
+  await refused(
+    'UpdateAccessKey',
+    unknown,
+    /no access key AKIAAAAAAAAAAAAAAAAA.*lockholm account access-key list/,
+  );
   await refused('UpdateAccessKey', { ...unknown, Status: 'Off' }, /'status' failed to satisfy constraint/);
   await refused('NoSuchThing', {}, /no operation NoSuchThing/);
 });

@@ -119,7 +119,7 @@ test(
     const own = generations().difference(before);
     assert.equal(own.size, 1);
     assert.equal((await s3('DELETE', '/bucket/deleted')).status, 204);
-    const { code, stderr } = await lockholm(['domain', 'rotate', '--wait', '--data', server.data]);
+    const { code, stderr } = await lockholm(['admin', 'domain', 'rotate', '--wait', '--data', server.data]);
     assert.equal(code, 0, stderr);
     const left = generations();
     assert.ok(left.size > 0 && left.isDisjointFrom(own));

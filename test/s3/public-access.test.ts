@@ -380,7 +380,7 @@ describe('an anonymous client', () => {
   test('is rate-limited or refused, as the operator configures', async () => {
     const limit = async (perSecond: number): Promise<void> => {
       await writeFile(join(folder, 'lockholm.yaml'), `anonymous-requests: ${perSecond}`);
-      const { code, stderr } = await lockholm(['reload', '--data', server.data]);
+      const { code, stderr } = await lockholm(['admin', 'reload', '--data', server.data]);
       assert.equal(code, 0, stderr);
     };
     await limit(1);

@@ -206,7 +206,7 @@ test('a session needs its own secret and id, and ends when it is revoked', async
   assert.deepEqual(await useBoth(session), [200, 204]);
   assert.deepEqual(await useBoth({ ...session, secretAccessKey: 'wrong' }), twice(MISMATCH));
   assert.deepEqual(await useBoth({ ...session, accessKeyId: root.accessKeyId }), twice('InvalidAccessKeyId'));
-  await lockholm(['domain', 'revoke-sessions', '--yes', '--data', server.data]);
+  await lockholm(['admin', 'domain', 'revoke-sessions', '--yes', '--data', server.data]);
   assert.deepEqual(await useBoth(session), twice('ExpiredToken'));
 });
 

@@ -1,4 +1,4 @@
-/** `lockholm storage`: usage of buckets, limits of accounts, and the check of everything that is stored. */
+/** `lockholm admin storage`: usage of buckets, limits of accounts, and the check of everything that is stored. */
 import assert from 'node:assert/strict';
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -20,7 +20,7 @@ before(async () => {
 });
 after(() => server.stop());
 
-const run = (...args: readonly string[]) => lockholm(['storage', ...args, '--data', server.data]);
+const run = (...args: readonly string[]) => lockholm(['admin', 'storage', ...args, '--data', server.data]);
 
 async function usageOf(bucket: string) {
   const { stdout, stderr } = await run('usage', '--json');

@@ -105,7 +105,7 @@ test('an old copy opens nothing that is created after a rotation, and forges no 
   assert.equal((await lockholm(['seal', 'rotate', '--data', data])).code, 2);
   assert.match(
     await run('seal', 'rotate', '--yes'),
-    /generation 2.*S3 root key.*lockholm rekey.*access keys/s,
+    /generation 2.*S3 root key.*lockholm key rekey.*access keys/s,
   );
   assert.deepEqual(readFileSync(path('seal.generation-1')), oldSeal);
   assert.equal(stateUnder(path('seal.generation-1')), undefined);
@@ -243,7 +243,9 @@ test('with custodians every change needs approval, and the report follows the ro
   }))
     await assert.rejects(site.operator(name, input), { code: 'ApprovalRequiredException' });
   const request = await approvedRequest(data, 'RotateSeal', {});
-  const rotated = await lockholm(['run', '-', '--data', data], { input: JSON.stringify(request) });
+  const rotated = await lockholm(['custodians', 'run', '-', '--data', data], {
+    input: JSON.stringify(request),
+  });
   assert.match(rotated.stdout, /opens no secret that is created from now on/, rotated.stderr);
   await assert.rejects(runFile(data, request), /was run already/);
   await assert.rejects(site.operator('RotateSeal'), { code: 'ApprovalRequiredException' });

@@ -113,8 +113,8 @@ test('two of three custodians unseal a server, which is alive and not ready unti
     /not proved to open.*proved to open.*removed slot file/s,
   );
   for (const [mistake, advice] of [
-    ['echo "$ANA" > ana.pub; lockholm unseal --identity ana.pub', /no unencrypted private key/],
-    ['lockholm seal share ben | lockholm unseal', /age --decrypt/],
+    ['echo "$ANA" > ana.pub; lockholm seal unseal --identity ana.pub', /no unencrypted private key/],
+    ['lockholm seal share ben | lockholm seal unseal', /age --decrypt/],
     ['lockholm seal add quorum "ana=$ANA" "ben=$BEN"', /needs --threshold/],
   ] as const)
     assert.match(await site.shell(`${mistake} 2>&1 || true`), advice);
@@ -130,7 +130,10 @@ test('two of three custodians unseal a server, which is alive and not ready unti
   const moved = join(folder, 'moved-seal');
   const open = async () => {
     await sealWhen(data, ({ Sealed }) => Sealed);
-    assert.match(await site.shell('lockholm wait --timeout 0.1 2>&1 || true'), /waits for 2 more of ana/);
+    assert.match(
+      await site.shell('lockholm admin wait --timeout 0.1 2>&1 || true'),
+      /waits for 2 more of ana/,
+    );
     await sendShares(data, 'ana', 'ben');
   };
   await site.restart(open, () => cpSync(join(data, 'seal'), moved), '--seal', moved);
@@ -147,14 +150,14 @@ test('two of three custodians unseal a server, which is alive and not ready unti
     const get = (path: string) => fetch(`http://${admin}${path}`);
     assert.deepEqual([(await get('/livez')).status, (await get('/readyz')).status], [200, 503]);
     assert.match(await (await get('/metrics')).text(), /lockholm_problem\{kind="Sealed"\} 1/);
-    assert.match(await site.shell('lockholm unseal --identity ana.key'), /1 more of ben, cho/);
+    assert.match(await site.shell('lockholm seal unseal --identity ana.key'), /1 more of ben, cho/);
     await sendShares(data, 'ana');
-    const wrong = await lockholm(['unseal', '--data', data], { input: old });
+    const wrong = await lockholm(['seal', 'unseal', '--data', data], { input: old });
     assert.match(wrong.stderr, /The share of cho is wrong/);
     const status = await lockholm(['status', '--data', data]);
     assert.equal(status.code, 1);
     assert.match(status.stderr, /sealed. It waits for 1 more of ben, cho/);
-    assert.match(await site.shell('lockholm unseal --identity cho.key'), /The seal is open/);
+    assert.match(await site.shell('lockholm seal unseal --identity cho.key'), /The seal is open/);
   };
   await site.restart(unseal, undefined, '--admin-listen', admin);
   assert.match(

@@ -44,7 +44,7 @@ async function falseServer(t: TestContext, secret: string) {
 test('a share is not sent to a socket that another user could have put there', async (t) => {
   const { data, received } = await falseServer(t, SHARE);
   const refused = async () => {
-    const { stderr } = await lockholm(['unseal', '--data', data], { input: SHARE });
+    const { stderr } = await lockholm(['seal', 'unseal', '--data', data], { input: SHARE });
     assert.deepEqual(received, []);
     assert.match(stderr, /another user/);
   };
@@ -59,8 +59,8 @@ test('a share is not sent to a socket that another user could have put there', a
 
 test('a custodian’s key does not decrypt anything but a share for a server', async (t) => {
   const { data, received } = await falseServer(t, 'the archive of a legal order');
-  await lockholm(['unseal', '--data', data, '--identity', identity]);
-  await lockholm(['unseal', '--data', data], { input: 'the archive of a legal order' });
+  await lockholm(['seal', 'unseal', '--data', data, '--identity', identity]);
+  await lockholm(['seal', 'unseal', '--data', data], { input: 'the archive of a legal order' });
   assert.deepEqual(received, []);
 });
 
@@ -92,7 +92,7 @@ test('custodians unseal through the proxy of the staff, which can do nothing els
   for (const name of ['AddSealSlot', 'RotateSeal', 'CreateAccessKey'])
     await assert.rejects(callUnchecked(staff, name, { Kind: 'file' }), { code: 'SealedException' });
   await sendShares(staff, 'cho');
-  const { stdout, stderr } = await lockholm(['unseal', '--data', staff, '--identity', identity]);
+  const { stdout, stderr } = await lockholm(['seal', 'unseal', '--data', staff, '--identity', identity]);
   assert.match(stdout, /The seal is open/, stderr);
   await starting;
 });

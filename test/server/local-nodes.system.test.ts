@@ -53,7 +53,7 @@ test('the nodes share one port, and each has its own metrics', async () => {
 
 test('one reload reaches every node', async () => {
   writeFileSync(config, 'nodes: 2\nadmin-listen: 127.0.0.1:0\nlog-level: debug\n');
-  assert.match((await lockholm(['reload', '--data', server.data], { cwd })).stdout, /log-level/);
+  assert.match((await lockholm(['admin', 'reload', '--data', server.data], { cwd })).stdout, /log-level/);
   await until(async () => server.logged().match(/the settings were reloaded/g)?.length === 2);
 });
 
@@ -65,7 +65,7 @@ test('a node that dies is restarted on the same port', async () => {
   await callOnNewConnections();
   for (const data of folders)
     assert.equal(
-      (await lockholm(['wait', '--data', data, '--json'], { cwd })).stdout.includes(endpoint),
+      (await lockholm(['admin', 'wait', '--data', data, '--json'], { cwd })).stdout.includes(endpoint),
       true,
     );
 });

@@ -118,7 +118,7 @@ test('without the database, calls get 503 and readiness fails, until it is back'
   const [status, json, wait] = await Promise.all([
     run('status'),
     run('status', '--json'),
-    run('wait', '--timeout', '1'),
+    run('admin', 'wait', '--timeout', '1'),
   ]);
   assert.deepEqual([status.code, json.code, wait.code], [1, 1, 1]);
   assert.match(status.stdout, /DatabaseUnavailable.*Do not restart the node/s);

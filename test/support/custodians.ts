@@ -74,7 +74,7 @@ export async function draft(
   return JSON.parse((await callUnchecked<{ Request: string }>(data, `Request${operation}`, input)).Request);
 }
 
-/** Sends a request or a finding, as `lockholm run` does. */
+/** Sends a request or a finding, as `lockholm custodians run` does. */
 export const runFile = <Output>(data: string, file: SignedFile): Promise<Output> =>
   file.finding === undefined
     ? callUnchecked(data, file.statement.operation, {

@@ -1,4 +1,4 @@
-/** `lockholm hsm-host` in its own process: the machine of a server's HSMs. */
+/** `lockholm hsm host` in its own process: the machine of a server's HSMs. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -27,7 +27,7 @@ export async function startHsmMachine(
 ): Promise<HsmMachine> {
   const child = spawn(
     process.execPath,
-    [lockholmMain, 'hsm-host', '--data', data, '--listen', listen, ...args],
+    [lockholmMain, 'hsm', 'host', '--data', data, '--listen', listen, ...args],
     {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: programEnvironment,

@@ -12,7 +12,7 @@ import type { Writer } from '../../src/volume-host/messages.ts';
 import { shellBlocks } from './documents.ts';
 import { lockholmMain, programEnvironment } from './environment.ts';
 
-/** Starts `lockholm volume-host` as its page says. */
+/** Starts `lockholm volume host` as its page says. */
 export async function startVolumeHost(data: string, listen: string) {
   const [, ...args] = shellBlocks('docs/operate/volume-host.md')
     .join('')

@@ -99,14 +99,14 @@ export const processes: readonly Process[] = [
     opens: ['backups in a bucket'],
   },
   {
-    name: '`lockholm hsm-host`',
+    name: '`lockholm hsm host`',
     entries: ['main.ts', 'cli/hsm-host.ts', 'server/serve-hsms.ts'],
     secrets:
       "The seal of its own machine, the host secrets of that machine's HSMs, and the pre-shared key of its server. It starts an HSM host.",
     opens: ['the seal'],
   },
   {
-    name: '`lockholm volume-host`',
+    name: '`lockholm volume host`',
     entries: ['main.ts', 'cli/volume-host.ts', 'server/serve-volumes.ts'],
     secrets:
       'The pre-shared key of [its nodes](docs/decisions/volume-host.md). It starts a volume host and relays their calls to it, with data keys and blocks in clear.',

@@ -92,9 +92,9 @@ export async function serve({ data, config, hasConsole, env = {} }: ServerOption
   }
 }
 
-/** Starts `lockholm hsm-host`, and returns its address. */
+/** Starts `lockholm hsm host`, and returns its address. */
 export const startHsmHost = (data: string): Promise<string> =>
-  awaitOutput(start(['hsm-host', '--data', data, '--listen', 'localhost:0']), / keeps HSMs at (\S+) /);
+  awaitOutput(start(['hsm', 'host', '--data', data, '--listen', 'localhost:0']), / keeps HSMs at (\S+) /);
 
 /** Returns a port of this machine that is free at the moment. */
 export async function freePort(): Promise<number> {

@@ -162,7 +162,7 @@ async function fill(
     else more += 1;
   }
   if (more > 0)
-    missing.add(`${more} more files or ranges are missing: lockholm storage check names their objects`);
+    missing.add(`${more} more files or ranges are missing: lockholm admin storage check names their objects`);
   return { ...restored, losses: [...restored.losses, ...missing] };
 }
 

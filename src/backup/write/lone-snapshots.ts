@@ -212,7 +212,7 @@ async function backupTarget(
 ): Promise<string> {
   if (allowed === null)
     throw refuse(
-      'No folder is set for lone snapshots: name one in the setting lone-snapshots, and run lockholm reload',
+      'No folder is set for lone snapshots: name one in the setting lone-snapshots, and run lockholm admin reload',
     );
   if (!isAbsolute(path)) throw refuse(`${path} is not an absolute path`);
   const found = await stat(path).catch(() => undefined);

@@ -166,7 +166,7 @@ function nextSteps(
   const serve = `  lockholm serve ${where}${storeFlag}${flags}${config === undefined ? '' : ` --config ${quoteForShell(resolve(config))}`}${objectFlags(options)}`;
   const replace = [
     `${serve} --backup ${quoteForShell(path)} &`,
-    `  lockholm wait ${where}`,
+    `  lockholm admin wait ${where}`,
     `  lockholm backup promote --up-to-date ${where}`,
   ];
   const restored = [
@@ -176,7 +176,7 @@ function nextSteps(
     ...(volumeData === undefined
       ? []
       : [
-          `Start lockholm volume-host --data ${quoteForShell(volumeData)}, and give the nodes its address and its new key.`,
+          `Start lockholm volume host --data ${quoteForShell(volumeData)}, and give the nodes its address and its new key.`,
         ]),
     ...(existsSync(seal) ? [] : [`Put your copy of the seal at ${seal}, with mode 600.`]),
     ...(generation === undefined ? [] : [`It opens with generation ${generation} of the seal.`]),

@@ -46,7 +46,7 @@ export async function writeRequest<Name extends OperatorName, const Given>(
   showFile(file);
   printNotice(
     `Nothing has changed yet. This needs your signature, and the approval of ${Needs}.\n` +
-      `Each signs with: lockholm approve ${name} --key SSH-KEY\nThen:            lockholm run ${name}`,
+      `Each signs with: lockholm custodians approve ${name} --key SSH-KEY\nThen:            lockholm custodians run ${name}`,
   );
   return true;
 }

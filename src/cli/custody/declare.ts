@@ -116,7 +116,7 @@ async function applyToServer(path: string, data: string): Promise<string | undef
   try {
     const reloaded = await askServer(data, 'ReloadSettings', {});
     if (reloaded === undefined)
-      return `They are not in force yet: no server answers on ${data}. Start it with ${config}, or run: lockholm reload --data FOLDER ${config}`;
+      return `They are not in force yet: no server answers on ${data}. Start it with ${config}, or run: lockholm admin reload --data FOLDER ${config}`;
     if (await isSameFile(path, reloaded.SettingsFile)) return undefined;
     return `They are not in force yet: the server reads ${reloaded.SettingsFile || 'no settings file'}. Restart it with ${config}`;
   } catch (error) {

@@ -19,11 +19,12 @@ export function registerRevokeSessions(domain: Command): void {
     if (!yes)
       throw new Failure(
         'This ends the temporary credentials of all accounts, and the URLs that were presigned with them.\n' +
-          'To confirm: lockholm domain revoke-sessions --yes',
+          'To confirm: lockholm admin domain revoke-sessions --yes',
         EXIT_USAGE,
       );
     const { Epoch } = await callOperator(data, 'RevokeSessions', {});
     if (json) printJson({ Epoch });
-    else print('All sessions have ended. Access keys still work; to see them: lockholm access-key list');
+    else
+      print('All sessions have ended. Access keys still work; to see them: lockholm account access-key list');
   });
 }

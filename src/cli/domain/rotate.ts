@@ -25,7 +25,7 @@ export function registerRotate(domain: Command): void {
     if (!waits) {
       const { FromKey } = await begin(data);
       if (json) printJson({ FromKey });
-      else print(`Domain key ${FromKey} is being replaced. To see the progress: lockholm domain show`);
+      else print(`Domain key ${FromKey} is being replaced. To see the progress: lockholm admin domain show`);
       return;
     }
     const begun = await begin(data).catch(ignoreRotationInProgress);
@@ -48,7 +48,7 @@ function ignoreRotationInProgress(error: unknown): undefined {
   if (!(error instanceof OperatorFailure && error.code === 'RotationInProgressException')) throw error;
 }
 
-const STILL_RUNNING = 'The rotation continues in the server. To see its progress: lockholm domain show';
+const STILL_RUNNING = 'The rotation continues in the server. To see its progress: lockholm admin domain show';
 /** The exit code that shells use for a program that was ended by SIGINT. */
 const INTERRUPTED = 130;
 
@@ -73,7 +73,7 @@ async function waitForRotation(data: string, interrupt: AbortSignal): Promise<Do
       if (found.Rotation.FailedRuns > 0)
         throw new Failure(
           'The rotation failed, and will be tried again; both domain keys stay until then. The log of the server ' +
-            'says why. To look again: lockholm domain show',
+            'says why. To look again: lockholm admin domain show',
         );
       line.show(rotationLine(found.Rotation));
       await wait(POLL_MS, undefined, { signal: interrupt }).catch(() => interrupt.throwIfAborted());

@@ -23,7 +23,7 @@ async function request<Name extends OperatorName, const Given>(
 export function registerProduce(orders: Command): void {
   const command = orders
     .command('produce')
-    .description('ask the custodians to approve an order; lockholm run then writes its archive')
+    .description('ask the custodians to approve an order; lockholm custodians run then writes its archive')
     .argument('<order>', 'its id', parseOrderArgument);
   addServerOptions(withRequestOptions(command)).action((OrderId: string, options: Options) =>
     request('ProduceOrder', { OrderId }, options),

@@ -101,14 +101,14 @@ const acceptRows = (
 ): Step => ({
   finding:
     `Rows that contradict the journal: ${Count}${Incomplete ? ', and perhaps others' : ''}. ` +
-    `"lockholm rows check" lists them under the digest ${Digest}.`,
+    `"lockholm admin rows check" lists them under the digest ${Digest}.`,
   remedy: 'This uses them as they are, which may undo revocations. It is better to put the right rows back.',
   async run(options) {
     if (await writeRequest(data, 'AcceptRows', { Digest }, options)) return false;
     // Other rows may have been put back since the operator looked.
     if (inspected !== Digest)
       throw new Failure(
-        'No row was accepted. Look at them with lockholm rows check, and add --rows with its digest.',
+        'No row was accepted. Look at them with lockholm admin rows check, and add --rows with its digest.',
       );
     const accepted = await callOperator(data, 'AcceptRows', { Digest });
     printNotice(

@@ -1,4 +1,4 @@
-/** Finds what still depends on other keys after `lockholm rekey`, and until when. */
+/** Finds what still depends on other keys after `lockholm key rekey`, and until when. */
 import * as kms from '../../core/shapes/kms.ts';
 import { ApiFailure } from '../api-client.ts';
 import type { CopyPlan } from './copy.ts';

@@ -7,7 +7,9 @@ import { describeSeal, type SealOptions } from './show.ts';
 export function registerShare(seal: Command): void {
   const command = seal
     .command('share')
-    .description('print the encrypted share of a custodian, who decrypts it with age for lockholm unseal')
+    .description(
+      'print the encrypted share of a custodian, who decrypts it with age for lockholm seal unseal',
+    )
     .argument('<name>', 'the custodian')
     .option('--slot <slot>', 'the quorum, if there are several (default: the newest with this custodian)');
   addServerOptions(command).action(

@@ -32,7 +32,7 @@ export interface Situation {
   readonly isForTenant: boolean;
 }
 
-const REVOKE_SESSIONS = 'lockholm domain revoke-sessions --yes';
+const REVOKE_SESSIONS = 'lockholm admin domain revoke-sessions --yes';
 
 /** Tenants choose names and Sids, so every value in a command is quoted. */
 const sh = (text: TemplateStringsArray, ...values: readonly (string | readonly string[])[]): string =>
@@ -83,7 +83,7 @@ export function cutRemedy(cuts: Cuts): readonly Remedy[] {
   ];
 }
 
-const deactivate = (id: string): string => sh`lockholm access-key deactivate ${id}`;
+const deactivate = (id: string): string => sh`lockholm account access-key deactivate ${id}`;
 
 /** Returns the remedies that keep the present keys. The costliest is first, because unneeded ones are dropped in order. */
 export function remediesInPlace(situation: Situation): readonly Remedy[] {
@@ -172,7 +172,7 @@ function removeCopies({ found, collected }: Situation): readonly Remedy[] {
 
 const ERASE_OBJECTS = [
   'Delete any older versions, and any objects that it was copied from. Locked ones must wait. Abort unfinished uploads.',
-  'lockholm storage erase',
+  'lockholm admin storage erase',
 ];
 
 const ERASE_BUCKET = [
@@ -219,7 +219,7 @@ function declareSoleHolder(facts: readonly Fact[]): readonly Remedy[] {
   return [
     {
       what: 'make sure that you have the only copy of the key',
-      steps: [...steps, 'lockholm reload'],
+      steps: [...steps, 'lockholm admin reload'],
       changeFacts: heldByTenant(materials),
     },
   ];
@@ -249,8 +249,8 @@ const moveData = ({ found: { kind, name, disk }, collected }: Situation): readon
       ]
     : [
         kind === 'bucket' || kind === 'object'
-          ? sh`lockholm rekey ${kind === 'object' ? [name, '--exact'] : name} --key NEW_KEY`
-          : 'Encrypt the data again under NEW_KEY, each bucket with lockholm rekey.',
+          ? sh`lockholm key rekey ${kind === 'object' ? [name, '--exact'] : name} --key NEW_KEY`
+          : 'Encrypt the data again under NEW_KEY, each bucket with lockholm key rekey.',
         ...ERASE_OBJECTS,
         ...replaceBackups(collected),
       ];

@@ -311,7 +311,7 @@ export class Clusters implements HsmFacts {
   }
 }
 
-const hsmHostUser = (host: string): string => `lockholm hsm-host on ${host}`;
+const hsmHostUser = (host: string): string => `lockholm hsm host on ${host}`;
 const clusterSecrets = [storageKeyName, unlockName, administratorName, cryptoUserName];
 
 const valuesOf = <T>(rows: Rows, table: Table<T>, prefix = ''): Promise<readonly T[]> =>

@@ -42,7 +42,7 @@ export interface Machine {
   readonly accessKeysInFolder: readonly string[];
   /** Where the secrets of the present settings are. */
   readonly settingSecrets?: Readonly<Partial<Record<FileSecret, 'data disk' | 'other disk'>>>;
-  /** Every name under which nodes have reached `lockholm volume-host`. */
+  /** Every name under which nodes have reached `lockholm volume host`. */
   readonly volumeMachines?: readonly string[];
   /** Present if the data is in PostgreSQL, or has been. */
   readonly nodes?: {

@@ -65,7 +65,7 @@ async function requireSame(freshRows: FreshRows, digest: string) {
   if (found.digest === digest && (found.isIncomplete || found.refused.length > 0)) return found;
   throw new ServiceError(
     'RowsChangedException',
-    'These are not the rows that are refused now. List them again with: lockholm rows check',
+    'These are not the rows that are refused now. List them again with: lockholm admin rows check',
   );
 }
 
@@ -99,7 +99,7 @@ export const refusedRowOperations = (freshRows: FreshRows, rows: Rows) => [
       async describe({ Digest }) {
         const { refused, isIncomplete } = await requireSame(freshRows, Digest);
         const effects = [
-          `Accept the rows that contradict the journal: ${refused.length}, which "lockholm rows check" lists under the digest ${Digest}.`,
+          `Accept the rows that contradict the journal: ${refused.length}, which "lockholm admin rows check" lists under the digest ${Digest}.`,
           ...(isIncomplete
             ? ['Accept that an unknown number of other rows may have been removed or put back.']
             : []),
@@ -133,7 +133,7 @@ export const refusedRowOperations = (freshRows: FreshRows, rows: Rows) => [
 export function requireAllowedWhileHeld({ caller, bound: { operation } }: PipelineCall): void {
   if (caller.type === 'Operator' && (operation.readOnly || ALLOWED_WHILE_HELD.includes(operation.name)))
     return;
-  throw new RefusedRowError('the server is held by refused rows: run lockholm rows check');
+  throw new RefusedRowError('the server is held by refused rows: run lockholm admin rows check');
 }
 
 /** Orders name accounts too, but their notice may be delayed. So tenants learn of these tables only. */

@@ -82,7 +82,7 @@ export function enforceApproval(
       const { Approval, ...input } = given as JsonObject;
       if (typeof Approval !== 'string')
         return covered ? runAlone(covered, input, call) : operation.run(input, call, null);
-      // Otherwise a forged request could make `lockholm run` call any operation, under a harmless description.
+      // Otherwise a forged request could make `lockholm custodians run` call any operation, under a harmless description.
       if (!covered) throw refused(`${operation.name} is not run from a request.`);
       return runApproved(covered, input, Approval, call);
     },

@@ -33,7 +33,7 @@ const order = structure(
     Opened: text,
     /** It is absent until the order is approved. */
     List: structure(tally),
-    /** The ids of the approved actions, for `lockholm review`. */
+    /** The ids of the approved actions, for `lockholm custodians review`. */
     Actions: listOf(text),
     NoticeDate: text,
     Noticed: text,

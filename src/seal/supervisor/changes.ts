@@ -138,7 +138,7 @@ async function problemOf(
   if (slot.kind === 'quorum')
     return slot.isProved
       ? undefined
-      : `${slot.threshold} of its custodians must run \`lockholm unseal\` once`;
+      : `${slot.threshold} of its custodians must run \`lockholm seal unseal\` once`;
   return openByProgram(seal, slot, settings).then(() => undefined, messageOf);
 }
 

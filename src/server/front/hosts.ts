@@ -50,7 +50,7 @@ function remoteClient({ address, peerAddress, key, zones, account }: HsmHostSett
 }
 
 /**
- * Returns a node's client for `lockholm volume-host` (docs/decisions/volume-host.md), or undefined without `--volume-host`.
+ * Returns a node's client for `lockholm volume host` (docs/decisions/volume-host.md), or undefined without `--volume-host`.
  * The client connects only after `open`, so that a restored server never uses the identity of the one that it was copied from.
  */
 function remoteVolumeHost(

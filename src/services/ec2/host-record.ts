@@ -1,4 +1,4 @@
-/** The row that names the `lockholm volume-host` of several nodes: docs/decisions/volume-host.md. */
+/** The row that names the `lockholm volume host` of several nodes: docs/decisions/volume-host.md. */
 import { retryConflicts } from '../../platform/database/conflict.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
 import { settingTable } from '../../platform/database/table.ts';
@@ -12,7 +12,7 @@ const ROW_ID = 'volume-host';
 export const volumeMachines = async (rows: Pick<Rows, 'get'>): Promise<readonly string[]> =>
   (await rows.get(hostTable, ROW_ID))?.value.names ?? [];
 
-/** Whether the volumes are on a `lockholm volume-host`, and not in the data folder of a server. */
+/** Whether the volumes are on a `lockholm volume host`, and not in the data folder of a server. */
 export const hasVolumeHost = async (rows: Pick<Rows, 'get'>): Promise<boolean> =>
   Boolean((await rows.get(hostTable, ROW_ID))?.value.id);
 

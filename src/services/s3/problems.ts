@@ -11,8 +11,8 @@ export const s3Problems: Problems<Awaited<ReturnType<typeof startS3>>, undefined
       minutes: 1,
       summary: 'The disk has no space left for S3 uploads.',
       advice:
-        'Enlarge the disk, or have tenants delete objects. `lockholm storage usage` shows which accounts use the space, ' +
-        'and `lockholm storage limit` limits them.',
+        'Enlarge the disk, or have tenants delete objects. `lockholm admin storage usage` shows which accounts use the space, ' +
+        'and `lockholm admin storage limit` limits them.',
       detect: ({ s3 }) => s3.disk.problem,
     },
     ObjectBucketFailing: {

@@ -65,7 +65,7 @@ async function approveOrder({ server: { data }, folder }: Parts, id: string): Pr
   );
   const path = join(folder, 'request.json');
   await writeFile(path, JSON.stringify(signedBy(JSON.parse(request), 'ana', 'ben', 'dee')));
-  await lockholm('run', path, '--data', data);
+  await lockholm('custodians', 'run', path, '--data', data);
   step('one custodian tries alone and is refused; with a second one and counsel, the server complies');
 }
 

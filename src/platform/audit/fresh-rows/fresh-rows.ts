@@ -223,7 +223,7 @@ export class FreshRows {
     const [first] = differing;
     if (first !== undefined && isStrict)
       throw new RefusedRowError(
-        `row ${first.table} ${first.id} is ${first.kind}, according to the journal. Run: lockholm rows check`,
+        `row ${first.table} ${first.id} is ${first.kind}, according to the journal. Run: lockholm admin rows check`,
       );
     return rows;
   }
@@ -284,7 +284,7 @@ export class FreshRows {
 
   #alarm(facts: JsonObject): void {
     const { log } = this.#parts;
-    log.error(REFUSAL_MESSAGE, { ...facts, advice: 'run lockholm rows check' });
+    log.error(REFUSAL_MESSAGE, { ...facts, advice: 'run lockholm admin rows check' });
     this.log
       .record(ROWS_REFUSED, facts)
       .catch((error: unknown) => log.warn('the journal needs attention', { error }));

@@ -8,4 +8,4 @@ export const noSuchAccount = (id: string): ServiceError =>
 
 /** Returns a NotFoundException that points to the command that lists access keys. */
 export const noSuchAccessKey = (id: string): ServiceError =>
-  notFound(`There is no access key ${id}. To see all: lockholm access-key list`);
+  notFound(`There is no access key ${id}. To see all: lockholm account access-key list`);

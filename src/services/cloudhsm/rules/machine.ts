@@ -10,7 +10,7 @@ import { type ClusterRecord, type HsmRecord, locationOf, machinesOf, withMachine
 import { invalidRequest } from '../errors.ts';
 
 const NO_HOST =
-  'This server has no machine for HSMs. Its operator must run lockholm hsm-host and name it in the setting hsm-host: ' +
+  'This server has no machine for HSMs. Its operator must run lockholm hsm host and name it in the setting hsm-host: ' +
   'docs/use/hsms-on-several-machines.md.';
 /** A host states its own id, so a hostile one could make the list grow without end. */
 const MAX_MACHINES = 64;

@@ -1,0 +1,40 @@
+/** Shell completion. The script contains all words, so pressing Tab starts no process. */
+import type { Command } from 'commander';
+import { print } from './output.ts';
+
+/** `loadAll` returns a program with every command. */
+export function registerCompletion(admin: Command, loadAll: () => Promise<Command>): void {
+  admin
+    .command('completion')
+    .description('print the completion script for bash and zsh: source <(lockholm admin completion)')
+    .action(async () => print(scriptFor(await loadAll())));
+}
+
+/** Returns a branch of a `case` statement for `command`, and for each command below it. */
+function branchesOf(command: Command, words: string): readonly string[] {
+  const help = command.createHelp();
+  const below = help.visibleCommands(command);
+  const flags = [...command.options.flatMap(({ long }) => long ?? []), '--help'];
+  return [
+    `      '${words}') names='${below.map((each) => each.name()).join(' ')}' flags='${flags.join(' ')}' ;;`,
+    ...below.flatMap((each) => branchesOf(each, `${words} ${each.name()}`)),
+  ];
+}
+
+const scriptFor = (program: Command): string => `_lockholm() {
+  local typed=lockholm names flags word="\${COMP_WORDS[COMP_CWORD]}" i
+  for ((i = 1; i <= COMP_CWORD; i++)); do
+    case "$typed" in
+${branchesOf(program, 'lockholm').join('\n')}
+      *) names= ;;
+    esac
+    typed="$typed \${COMP_WORDS[i]}"
+  done
+  case "$word" in -*) names="$flags" ;; esac
+  COMPREPLY=($(compgen -W "$names" -- "$word"))
+}
+if [ -n "\${ZSH_VERSION-}" ]; then
+  command -v compdef >/dev/null || { autoload -Uz compinit && compinit; }
+  autoload -Uz bashcompinit && bashcompinit
+fi
+complete -o default -F _lockholm lockholm`;
