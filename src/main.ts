@@ -114,7 +114,13 @@ const commands = new Map<string, Register>([
   ['custodians run', async (program) => (await import('./cli/run.ts')).registerRun(program)],
   ['custodians review', async (program) => (await import('./cli/review.ts')).registerReview(program)],
   ['audit', async (program) => (await import('./cli/audit.ts')).registerAudit(program)],
-  ['backup', async (program) => (await import('./cli/backup.ts')).registerBackup(program, backupSettings)],
+  [
+    'backup',
+    async (program) =>
+      (await import('./cli/backup.ts')).registerBackup(program, backupSettings, async (given, options) =>
+        (await import('./server/drill/run.ts')).runDrill(serverSettingsFor(given), options),
+      ),
+  ],
   ['recover', async (program) => (await import('./cli/recover.ts')).registerRecover(program, backupSettings)],
   [
     'seal',

@@ -3,6 +3,11 @@
 import { join } from 'node:path';
 import { readFileIfExists, replaceFileDurably } from '../platform/files/durable-file.ts';
 
+/** The numbers of items by outcome and kind, such as `read: { volumes: 2 }`, and the bytes of content that were read. */
+export interface DrillCounts extends Record<'read' | 'damaged' | 'unproved', Record<string, number>> {
+  bytes: number;
+}
+
 export interface DrillRecord {
   /** When the drill ended, in milliseconds since the epoch. */
   readonly time: number;

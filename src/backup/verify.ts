@@ -23,7 +23,7 @@ import {
 import { verifyChanges } from './volumes/verify.ts';
 
 /** A running server writes a point every minute. After this time, pending content is no longer expected. */
-const ABANDONED_MS = 120_000;
+export const ABANDONED_MS = 120_000;
 
 export interface Verified {
   readonly points: number;

@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import type { BackupSettings } from './backup/bucket.ts';
 import { registerCreate } from './backup/create.ts';
 import { registerDelete } from './backup/delete.ts';
+import { type RunDrill, registerDrill } from './backup/drill.ts';
 import { registerHandOver } from './backup/hand-over.ts';
 import { registerInit } from './backup/init.ts';
 import { registerList } from './backup/list.ts';
@@ -10,7 +11,7 @@ import { registerPrune } from './backup/prune.ts';
 import { registerRestore } from './backup/restore.ts';
 import { registerVerify } from './backup/verify.ts';
 
-export function registerBackup(program: Command, settings: BackupSettings): void {
+export function registerBackup(program: Command, settings: BackupSettings, runDrill: RunDrill): void {
   const backup = program
     .command('backup')
     .description('make backups of a running server, check them, restore them, delete them');
@@ -18,6 +19,7 @@ export function registerBackup(program: Command, settings: BackupSettings): void
   registerCreate(backup);
   registerList(backup);
   registerVerify(backup, settings);
+  registerDrill(backup, settings, runDrill);
   registerHandOver(backup);
   registerRestore(backup, settings);
   registerPromote(backup);

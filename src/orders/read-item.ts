@@ -52,7 +52,8 @@ async function* chunksOf(
   if (item.size === 0) yield new Uint8Array();
 }
 
-const dataKeysOf = (decrypt: Decrypt): DataKeys =>
+/** Returns data keys that can only be unwrapped, by `decrypt`. */
+export const dataKeysOf = (decrypt: Decrypt): DataKeys =>
   new DataKeys(async (operation, _call, input) => {
     if (operation !== 'Decrypt') throw new TypeError('an order can only decrypt');
     const Plaintext = await decrypt({

@@ -24,7 +24,8 @@ import { Front } from './front/front.ts';
 import { holdSingleServer } from './front/held.ts';
 import { createHsmHosts } from './front/hosts.ts';
 import { isWorthWaiting, waitForDatabase } from './front/postgres.ts';
-import { exitWithParent, FATAL_EXIT, listenToSupervisor } from './ipc.ts';
+import type { ServingFront } from './front/services.ts';
+import { DRILL_ARGUMENT, exitWithParent, FATAL_EXIT, listenToSupervisor } from './ipc.ts';
 
 /** Errors that a restart does not solve, because the operator must act first. */
 const REFUSALS = [
@@ -97,6 +98,10 @@ async function drain(isStop: boolean): Promise<void> {
   process.exit(0);
 }
 
+async function drill(restored: ServingFront): Promise<void> {
+  await (await import('./drill/read-all.ts')).readAll(restored, supervisor.drill);
+}
+
 const wasReady = supervisor.wasReady();
 try {
   if (settings.store !== null) await waitForDatabase(settings.store, settings, wasReady, log);
@@ -104,6 +109,7 @@ try {
     live,
     { pairs, hsmHost, volumeHost, seal: seal.call, halt, wasServing: wasReady },
     log,
+    process.argv[2] === DRILL_ARGUMENT ? drill : undefined,
   );
   if (front !== undefined) supervisor.ready(front.addresses);
 } catch (thrown) {

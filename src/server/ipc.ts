@@ -1,6 +1,7 @@
 /** The messages between supervisor and front over IPC. */
 
 import type { Socket } from 'node:net';
+import type { DrillCounts } from '../backup/drill-record.ts';
 import type { JsonObject } from '../core/json.ts';
 import { type Lane, lanes } from '../engine/protocol/ipc.ts';
 import type { SealAnswer } from '../seal/client.ts';
@@ -9,6 +10,9 @@ import type { Reloaded } from '../settings/live.ts';
 
 export { FATAL_EXIT } from '../engine/protocol/ipc.ts';
 export { exitWithParent } from '../wire/parent.ts';
+
+/** With this argument, the front listens nowhere. It reads all its data, and sends `drill`. */
+export const DRILL_ARGUMENT = 'drill';
 
 /**
  * Messages to the front. A new socket replaces any older one to the same process.
@@ -39,6 +43,7 @@ export type ToFront =
  * - `reload`: reload the settings, and answer with `reloaded`.
  * - `seal`: a call about the seal.
  * - `ready`: clients can connect to `endpoint`.
+ * - `drill`: what the front of a drill has read so far.
  * - `refused`: the front cannot start until the operator fixes the problem in `message`.
  * - `stopped`: the front has closed everything. `problem` says why the backup is incomplete, and is empty if it is not.
  */
@@ -50,6 +55,7 @@ export type FromFront =
   | { readonly type: 'seal'; readonly id: number; readonly request: SealRequest }
   | { readonly type: 'pong' }
   | ({ readonly type: 'ready' } & Addresses)
+  | { readonly type: 'drill'; readonly counts: DrillCounts; readonly isComplete: boolean }
   | { readonly type: 'refused'; readonly message: string }
   | { readonly type: 'stopped'; readonly problem: string };
 
@@ -102,6 +108,7 @@ export function listenToSupervisor(channel: FrontChannel): SupervisorChannel {
     reload: () => send({ type: 'reload' }),
     seal: (id, request) => send({ type: 'seal', id, request }),
     ready: (addresses) => send({ type: 'ready', ...addresses }),
+    drill: (counts, isComplete) => send({ type: 'drill', counts, isComplete }),
     refused: (message) => new Promise((resolve) => send({ type: 'refused', message }, resolve)),
     stopped: (problem = '') => new Promise((resolve) => send({ type: 'stopped', problem }, resolve)),
   };
@@ -118,6 +125,7 @@ export interface SupervisorChannel {
   reload(): void;
   seal(id: number, request: SealRequest): void;
   ready(addresses: Addresses): void;
+  drill(counts: DrillCounts, isComplete: boolean): void;
   /** Resolves when it is sent. */
   refused(message: string): Promise<void>;
   /** Resolves when it is sent. */
@@ -133,9 +141,11 @@ export function isFromFront(message: unknown): message is FromFront {
     message: text,
     problem,
     request,
+    counts,
   } = Object(message) as Record<string, unknown>;
   if (type === 'ready') return typeof endpoint === 'string';
   if (type === 'seal') return request instanceof Object;
+  if (type === 'drill') return counts instanceof Object;
   if (type === 'stopped') return typeof problem === 'string';
   if (type === 'refused') return typeof text === 'string';
   if (type === 'hsm-host-wanted' || type === 'volume-host-wanted' || type === 'reload' || type === 'pong')

@@ -6,6 +6,7 @@ import { isatty } from 'node:tty';
 import { isReplacing } from '../backup/recover/replace-data.ts';
 import type { RunningServer } from '../cli/serve.ts';
 import { refuseEarlierFolder } from '../convert/earlier-folder.ts';
+import { messageOf } from '../core/errors.ts';
 import { assertDefined } from '../core/ids.ts';
 import type { JsonObject } from '../core/json.ts';
 import { programFile } from '../core/program-file.ts';
@@ -29,6 +30,8 @@ import { reloadSettings } from '../settings/reload.ts';
 import type { Settings } from '../settings/settings.ts';
 import { volumeAddress } from '../settings/volumes.ts';
 import { VOLUME_HOST } from '../volume-host/layout.ts';
+import { createLog } from '../wire/process-log.ts';
+import { removeAbandonedScratch } from './drill/scratch.ts';
 import type { Addresses } from './ipc.ts';
 import { type NodePlace, placeNodes, superviseNodes } from './local-nodes.ts';
 import { checkFirstStart, checkNodeStart, requireWholeFolder } from './preflight.ts';
@@ -49,7 +52,13 @@ const bucketCredentials = (bucket: BucketSettings | undefined): NodeJS.ProcessEn
     ? Object.fromEntries(CREDENTIAL_VARIABLES.map((name) => [name, process.env[name]]))
     : {};
 
-const FRONT = programFile('server/front');
+/** Returns how a supervisor starts a front with these settings. */
+export const frontProgram = (settings: Settings) => ({
+  main: programFile('server/front'),
+  argv: [],
+  settings: plainData(settings),
+  env: { ...frontEnvironment, ...bucketCredentials(backupBucket(settings)) },
+});
 
 /**
  * Starts the server. `read` is called to reload the settings, and throws if they are invalid. If a startup check fails,
@@ -72,6 +81,9 @@ export async function serve(
     settings.data,
     () => claimDataFolder(settings),
     (error) => (error instanceof SealError ? dirname(settings.seal) : settings.data),
+  );
+  await removeAbandonedScratch(data).catch((error: unknown) =>
+    createLog('supervisor')('drill-copy-not-removed', { reason: messageOf(error) }),
   );
   // A node's disk can be lost, so its database must depend only on a seal that the operator has given to a start.
   const nextSeal = settings.store === null ? undefined : nextSealPath(data);
@@ -99,12 +111,7 @@ export async function serve(
   let refusal: string | undefined;
   const supervisor = superviseNodes(
     nodes.map(({ place, ready }) => ({
-      front: {
-        main: FRONT,
-        argv: [],
-        settings: plainData({ ...settings, ...place }),
-        env: { ...frontEnvironment, ...bucketCredentials(backupBucket(settings)) },
-      },
+      front: frontProgram({ ...settings, ...place }),
       data: place.data,
       seal,
       volumeListen: volumeAddress(settings),

@@ -5,6 +5,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { isatty } from 'node:tty';
+import type { DrillCounts } from '../backup/drill-record.ts';
 import { messageOf } from '../core/errors.ts';
 import type { JsonObject } from '../core/json.ts';
 import { FATAL_EXIT, type Lane, lanes } from '../engine/protocol/ipc.ts';
@@ -50,6 +51,8 @@ export interface SupervisorOptions {
   readonly onReloadWanted?: () => void;
   /** Called when clients can connect, after each start of the front. */
   readonly onReady?: (addresses: Addresses) => void;
+  /** Called with the progress and the result of a drill. */
+  readonly onDrill?: (counts: DrillCounts, isComplete: boolean) => void;
   /** Called with advice for the operator if the front cannot start. The server then stops. */
   readonly onRefused?: (message: string) => void;
   /** Called with the cause whenever the server stops because of an error. */
@@ -146,6 +149,7 @@ class Running implements Supervisor {
         if (!isFromFront(message)) return;
         if (message.type === 'pong') this.#liveness.answered();
         else if (message.type === 'ready') this.#frontReady(message);
+        else if (message.type === 'drill') options.onDrill?.(message.counts, message.isComplete);
         else if (message.type === 'refused') options.onRefused?.(message.message);
         else if (message.type === 'stopped') this.#backupProblem = message.problem;
         else if (message.type === 'hsm-host-wanted') this.#hsms.requestPair();

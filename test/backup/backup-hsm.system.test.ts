@@ -230,6 +230,12 @@ test('a key that was created after a reconnect, just before the loss of the mach
   await kms.send(new UpdateCustomKeyStoreCommand({ ...named, KeyStorePassword: PASSWORD }));
   await kms.send(new ConnectCustomKeyStoreCommand(named));
   await reaches('CONNECTED');
+  const drill = await lockholm(['backup', 'drill', '--data', path('data'), '--backup', path('backup')]);
+  assert.match(
+    drill.stdout,
+    /not proved +keys in HSMs or external stores: \d+\n +HSM clusters: 1/,
+    drill.stdout + drill.stderr,
+  );
   keys.push(await makeKey());
 
   await server.kill();

@@ -167,6 +167,11 @@ test('a restore needs only the bucket and a seal, here with a quorum, and a dril
   );
   const restored = await backup('restore', ...restore, '--share', path('ben'));
   assert.equal(restored.code, 0, restored.stderr);
+  const shares = ['--seal', path('quorum'), '--share', path('ana'), '--share', path('ben')];
+  const from = ['--backup', direct.url, ...bucketFlags('backup', direct)];
+  const drilled = await lockholm(['backup', 'drill', '--data', path('elsewhere'), ...from, ...shares]);
+  // The disaster may have lost objects that were being overwritten, so the drill need not pass.
+  assert.match(drilled.stdout, /snapshots: 1\n +content/, drilled.stderr);
   proxy.requests.length = 0;
   await site.use('drill');
   assert.deepEqual(

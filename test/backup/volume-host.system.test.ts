@@ -113,6 +113,14 @@ test('the leader copies ciphertext, and removes the capture that it has replaced
   assert.ok(!before.includes(captures()[0] ?? ''));
 });
 
+test('a drill beside a node decrypts the written blocks of its volumes', async () => {
+  const settings = ['--data', server.data, '--seal', path('seal'), ...backup];
+  const env = { LOCKHOLM_STORE: 'postgres://unreachable.invalid/lockholm' };
+  const { code, stdout, stderr } = await lockholm(['backup', 'drill', ...settings], { env });
+  assert.equal(code, 0, stdout + stderr);
+  assert.match(stdout, /volumes: 1\n +content: 1.0 MiB/);
+});
+
 test('if the host fails in the middle of a copy, keys are still backed up, and the copy continues after it', async () => {
   {
     using client = await NbdClient.open(await connectionOf(volume), volume);

@@ -15,7 +15,7 @@ test('set-up, drill, disaster, move and going back in time work, and keep the ce
     .join('WHEN=$(date -u +%FT%TZ)\n')
     .replaceAll('/mnt', cwd)
     .replace('account resume', '$& --yes')
-    .replace(/^lockholm admin wait --data drill$/m, '$&\nlockholm status --data drill')
+    .replace(/^lockholm admin wait --data new$/m, '$&\nlockholm status --data new')
     .replace(/^lockholm (serve .*) &$/gm, '$1');
   const env = {
     ...programEnvironment,
@@ -28,8 +28,8 @@ test('set-up, drill, disaster, move and going back in time work, and keep the ce
     env,
   });
   assert.equal(code, 0, stderr);
-  assert.match(stdout, /All accounts are resumed.*is resumed.*now begins at/s);
-  assert.match(stdout, /serve --data \S+drill --listen 127.0.0.1:0 --admin-listen ''\n.*NotPromoted/s);
+  assert.match(stdout, /The drill passed.*All accounts are resumed.*is resumed.*now begins at/s);
+  assert.match(stdout, /serve --data \S+new --listen 127.0.0.1:0 --admin-listen ''\n.*NotPromoted/s);
   assert.match(stdout, /lacks nothing.*left nothing behind/s);
   assert.match(stdout, /backup delete unknown-\S+ --gone --data \S+past\n/);
   assert.doesNotMatch(stdout + stderr, /BackupStale|did not shut down cleanly/);

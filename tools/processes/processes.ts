@@ -113,6 +113,13 @@ export const processes: readonly Process[] = [
     opens: [],
   },
   {
+    name: '`lockholm backup drill`',
+    entries: ['main.ts', 'cli/backup.ts', 'server/drill/run.ts'],
+    secrets:
+      "The root key, the backup key and the credentials of the backup's bucket. It is the supervisor of [a restored copy](docs/decisions/drill.md), whose front sends it only counts.",
+    opens: ['the seal', 'S3 objects', 'volumes', 'backups in a bucket'],
+  },
+  {
     name: 'bridge (`lockholm hsm pkcs11`)',
     entries: ['main.ts', 'cli/hsm.ts'],
     secrets: 'The passwords of HSM users, and everything that PKCS#11 applications send and receive.',

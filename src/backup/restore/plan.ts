@@ -1,5 +1,6 @@
 /** Chooses the point to restore, and the archives that lead to it. */
 
+import { setTimeout as delay } from 'node:timers/promises';
 import { isoTime } from '../../platform/service/operator/shapes.ts';
 import { BackupError, collectDamage, ignoreDamage } from '../errors.ts';
 import type { Archive, ArchiveProof } from '../repository/archive.ts';
@@ -18,6 +19,9 @@ import {
   readIdentity,
   snapshotName,
 } from '../repository/repository.ts';
+import { ABANDONED_MS } from '../verify.ts';
+
+const POLL_MS = 500;
 
 export interface RestorePlan {
   readonly snapshot: Archive<Point>;
@@ -98,4 +102,20 @@ export async function lastCompleteTime(repository: Repository, target: Point): P
     if (!point.hasChanges || !(await hasContent(pointName(number)).catch(ignoreDamage))) time = undefined;
   }
   return undefined;
+}
+
+/** Resolves when the content that was pending at `point` is written, or when the server no longer works on it. */
+export async function waitForContent(repository: Repository, point: Point): Promise<void> {
+  const summaryOf = async (name: string) =>
+    (await openArchive<Point>(repository, name).catch(ignoreDamage))?.summary;
+  let newest = point;
+  for (const name of point.pending)
+    while (newest.pending.includes(name)) {
+      const content = (await summaryOf(name))?.content;
+      if (content === null || (content && (await repository.size(content)) !== undefined)) break;
+      const next = await summaryOf(pointName(newest.number + 1));
+      if (next !== undefined) newest = next;
+      else if (Math.abs(Date.now() - newest.time) > ABANDONED_MS) return;
+      else await delay(POLL_MS);
+    }
 }

@@ -53,7 +53,7 @@ import { toLaterCall } from './later-calls.ts';
 import type { PendingRestore } from './pending-restore.ts';
 import { restoreProof } from './pending-restore.ts';
 import type { RestorePlan } from './plan.ts';
-import { lastCompleteTime, planRestore } from './plan.ts';
+import { lastCompleteTime, planRestore, waitForContent } from './plan.ts';
 import { readClaim, TargetBucket } from './target-bucket.ts';
 import { syncTree, TargetFiles } from './target-files.ts';
 import { moveRows, requireNoLocalData } from './target-store.ts';
@@ -78,6 +78,8 @@ export interface RestoreOptions {
   readonly keepsBucketOf?: string | undefined;
   /** See `PendingRestore.isRecovery`. */
   readonly isRecovery?: true;
+  /** Waits for the content that a running server is still copying, instead of reporting it as missing. */
+  readonly waitsForContent?: true;
   /** Called before the long work, with the time that will be restored and the losses known so far. */
   readonly chosen?: (time: number, losses: readonly string[]) => void;
   /** Called before content is copied. It rejects if the server could not start with the operator's seal. */
@@ -205,6 +207,7 @@ async function restorePoint(
     });
   if (keepsBucketOf !== undefined)
     for (const [key, ref] of wanted.entries('')) if (generationOf(ref)) wanted.take(key);
+  if (options.waitsForContent) await waitForContent(repository, point);
   await bucket?.claim(files);
   await restoreContent(repository, point.number, wanted, files, bucket);
   const isLast = async () => (await repository.size(pointName(point.number + 1))) === undefined;

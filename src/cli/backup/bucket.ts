@@ -70,7 +70,8 @@ export function repeatedFlags(command: Command): string {
 export const openClient = (url: string, command: Command, settings: BackupSettings): BucketClient =>
   new BucketClient(settings.bucket(settingFlags(command), url));
 
-const givenShares =
+/** Returns a function that reads the files of `--share`. */
+export const givenShares =
   (command: Command): FindShares =>
   async (state) => {
     const shares: string[] = [];

@@ -186,7 +186,7 @@ function nextSteps(
   if (isFinal) return [...restored, 'To take over, unless the hand-over was cancelled:', ...replace];
   return [
     ...restored,
-    `For a drill, or to copy data out, start it beside the old server, and erase the ${store ? 'database' : 'folder'}${objectFlags(options) === '' ? '' : ' and the new prefix'} afterwards:`,
+    `To copy data out, start it beside the old server, and erase the ${store ? 'database' : 'folder'}${objectFlags(options) === '' ? '' : ' and the new prefix'} afterwards:`,
     `${serve} --listen 127.0.0.1:0 --admin-listen ''`,
     '',
     ...(newestPoint === null

@@ -8,8 +8,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { DataFolderError } from '../files/data-folder.ts';
 import { lockFile } from './sqlite/exclusive-file.ts';
 
-/** `lock` is the supervisor's, `front-lock` the front's. */
-export type LockName = 'lock' | 'front-lock';
+/** `lock` is the supervisor's, `front-lock` the front's, and `drill-lock` that of `backup drill`. */
+export type LockName = 'lock' | 'front-lock' | 'drill-lock';
 
 const RETRY_MS = 20;
 

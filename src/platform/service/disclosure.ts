@@ -27,6 +27,8 @@ export interface OrderAccess {
   /** Unwraps data keys as the order, whatever the policies say. Pass it `call`. */
   readonly dataKeys: DataKeys;
   readonly call: Pick<Call, 'caller' | 'region'>;
+  /** Lets `read` leave out the parts that were never written. A drill sets it. */
+  readonly skipsHoles?: boolean;
 }
 
 /**

@@ -18,16 +18,25 @@ export async function tryToOpen(settings: Settings, findShares: FindShares): Pro
   return seal;
 }
 
-/** Rejects with SealError if no slot opens the seal. */
-export async function openBackupKey(settings: Settings, findShares: FindShares): Promise<BackupKey> {
+/** Rejects with SealError if no slot opens the seal. Its message begins with `need`. */
+export async function requireOpenSeal(
+  settings: Settings,
+  findShares: FindShares,
+  need: string,
+): Promise<ServerSeal> {
   const seal = await tryToOpen(settings, findShares);
-  if (seal.isOpen) return assertDefined((await seal.call({ call: 'backup-key' })).BackupKey, 'backup key');
+  if (seal.isOpen) return seal;
   const slots = seal.describe().Slots.map((slot) => {
     const problem = slot.Kind === 'quorum' ? 'name the file of each with --share' : slot.Problem;
     return `\n  ${slotInWords(slot)}: ${problem}`;
   });
-  throw new SealError(
-    'refused',
-    `A backup in a bucket is encrypted, and no slot opened ${settings.seal}:${slots.join('')}`,
-  );
+  throw new SealError('refused', `${need}, and no slot opened ${settings.seal}:${slots.join('')}`);
 }
+
+/** The seal MUST be open. */
+export const backupKeyFrom = async (seal: ServerSeal): Promise<BackupKey> =>
+  assertDefined((await seal.call({ call: 'backup-key' })).BackupKey, 'backup key');
+
+/** Rejects with SealError if no slot opens the seal. */
+export const openBackupKey = async (settings: Settings, findShares: FindShares): Promise<BackupKey> =>
+  backupKeyFrom(await requireOpenSeal(settings, findShares, 'A backup in a bucket is encrypted'));

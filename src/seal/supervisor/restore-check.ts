@@ -17,13 +17,22 @@ export async function requireSealOpens(
   point: SealedPoint,
   findShares: FindShares,
 ): Promise<'opens' | 'absent' | 'closed'> {
-  const { seal: path } = settings;
-  if (!existsSync(path)) return 'absent';
+  if (!existsSync(settings.seal)) return 'absent';
   const seal = await tryToOpen(settings, findShares);
-  if (mayOpen(seal, point)) return seal.isOpen ? 'opens' : 'closed';
+  await requireOpensPoint(settings, seal, point);
+  return seal.isOpen ? 'opens' : 'closed';
+}
+
+/** Like `requireSealOpens`, for a seal that is loaded already. */
+export async function requireOpensPoint(
+  settings: Settings,
+  seal: ServerSeal,
+  point: SealedPoint,
+): Promise<void> {
+  if (mayOpen(seal, point)) return;
   throw new SealError(
     'refused',
-    `${path} does not open the point of ${new Date(point.time).toISOString()}. ${await findAdvice(settings, point)}. Nothing was changed.`,
+    `${settings.seal} does not open the point of ${new Date(point.time).toISOString()}. ${await findAdvice(settings, point)}. Nothing was changed.`,
   );
 }
 

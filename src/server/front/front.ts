@@ -21,7 +21,7 @@ import { passGate, watchGate } from './gate.ts';
 import { startListening } from './listeners.ts';
 import { joinNodes } from './node.ts';
 import { waitingFor } from './postgres.ts';
-import { startServices } from './services.ts';
+import { type ServingFront, startServices } from './services.ts';
 import { openStoreAndJournal } from './store-and-journal.ts';
 import { openEngines, unseal } from './unseal.ts';
 
@@ -58,12 +58,14 @@ export class Front {
 
   /**
    * Resolves when clients can connect, or with undefined after a rotation of the seal, when the supervisor restarts the
-   * front. On failure it closes everything it opened, then rejects.
+   * front. On failure it closes everything it opened, then rejects. With `drill`, it runs that instead of listening,
+   * closes everything, and resolves with undefined.
    */
   static async start(
     live: LiveSettings,
     { pairs, hsmHost, volumeHost, seal, halt, wasServing }: Siblings,
     log: Log,
+    drill?: (restored: ServingFront) => Promise<void>,
   ): Promise<Front | undefined> {
     await using closing = new AsyncDisposableStack();
     const opening = {
@@ -117,6 +119,10 @@ export class Front {
       },
     );
     backup.resolve(serving.backups.continuous);
+    if (drill !== undefined) {
+      await drill(serving);
+      return undefined;
+    }
     const { addresses, listeners } = await startListening(serving);
     watchRows(open);
     return new Front(addresses, listeners, serving.backups.cleanStop, closing.move());

@@ -92,7 +92,8 @@ export function useHosts(
   localVolumes: VolumeClient,
 ) {
   const commits = postgres && commitsForHosts(postgres, rows);
-  const remoteVolumes = remoteVolumeHost(settings, rows, commits, log);
+  // A single server that was restored from nodes has its volumes itself, although its custodians have approved a host.
+  const remoteVolumes = postgres && remoteVolumeHost(settings, rows, commits, log);
   const volumeHost = remoteVolumes?.client ?? localVolumes;
   closing.defer(() => hsmHost.close());
   closing.defer(() => volumeHost.close());

@@ -6,6 +6,7 @@ import { type Disclosure, ItemGone } from '../../platform/service/disclosure.ts'
 import type { Platform } from '../../platform/service/platform.ts';
 import { VolumeError } from '../../volume-host/errors.ts';
 import { BLOCK_SIZE } from '../../volume-host/layout.ts';
+import { MAX_PAGE } from '../../volume-host/messages.ts';
 import { release } from './cleanup.ts';
 import { contextOf } from './keys.ts';
 import { GIB, type ImageRecord } from './tables.ts';
@@ -21,7 +22,7 @@ export const disclosure: Disclosure<ImageRecord, Platform> = {
       protection: key ? { by: 'kms', keyArn: key.keyArn, materialId: key.materialId } : { by: 'service' },
     };
   },
-  async *read({ value }, { size }, { dataKeys, call }, { volumeHost, rows, clock }) {
+  async *read({ value }, { size }, { dataKeys, call, skipsHoles }, { volumeHost, rows, clock }) {
     const { dataKey } = value;
     const key =
       dataKey &&
@@ -40,7 +41,7 @@ export const disclosure: Disclosure<ImageRecord, Platform> = {
         .catch((error) => {
           throw error instanceof VolumeError && error.code === 'not-found' ? new ItemGone() : error;
         });
-      for (let index = 0; index < size / BLOCK_SIZE; index++)
+      for await (const index of skipsHoles ? mappedBlocks(volumeHost, id) : allBlocks(size))
         yield (await volumeHost.call('readBlock', { id, index, key })).data;
     } finally {
       key?.fill(0);
@@ -48,3 +49,16 @@ export const disclosure: Disclosure<ImageRecord, Platform> = {
     }
   },
 };
+
+function* allBlocks(size: number): Generator<number> {
+  for (let index = 0; index < size / BLOCK_SIZE; index++) yield index;
+}
+
+async function* mappedBlocks(host: Platform['volumeHost'], id: string): AsyncGenerator<number> {
+  for (let from = 0; ; ) {
+    const { blocks, next } = await host.call('listBlocks', { id, from, limit: MAX_PAGE });
+    yield* blocks.map(({ index }) => index);
+    if (next === undefined) return;
+    from = next;
+  }
+}

@@ -141,7 +141,7 @@ export {
 } from './lineage.ts';
 export { materialTable } from './materials.ts';
 export { findNamedKey } from './operator/find-key.ts';
-export { type GivenCiphertext, materialIdOf, OrderKeys } from './order-keys.ts';
+export { type GivenCiphertext, isDestroyedMaterial, materialIdOf, OrderKeys } from './order-keys.ts';
 export { regionsOf, relatedArns } from './related-keys.ts';
 export type { KmsRow } from './row.ts';
 export { conditionValues, fixedKeyValues } from './rules/condition-values.ts';

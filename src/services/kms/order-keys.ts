@@ -1,6 +1,7 @@
 /**
  * Decrypts for a legal order. Policies, grants, quotas and the key's state do not apply, so only the job of an
- * approved order may call `decrypt`. It never reaches an HSM, an XKS proxy or a key of another account.
+ * approved order may call `decrypt`, and a drill on its own copy, which drops the plaintext.
+ * It never reaches an HSM, an XKS proxy or a key of another account.
  */
 
 import type { Clock } from '../../core/clock.ts';
@@ -49,6 +50,9 @@ const statements = {
     reason: 'The ciphertext does not decrypt with this key, algorithm and encryption context.',
   },
 } as const satisfies Record<string, Withholding>;
+
+/** Whether an obstacle is that the key material no longer exists. */
+export const isDestroyedMaterial = (obstacle: Withholding): boolean => obstacle === statements.destroyed;
 
 /** Returns the material that a ciphertext names, '' for RSA, or undefined if it is not a ciphertext of its `KeyId`. */
 export function materialIdOf(given: GivenCiphertext): string | undefined {

@@ -1,0 +1,97 @@
+import { statSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { type Command, InvalidArgumentError } from 'commander';
+import type { DrillCounts } from '../../backup/drill-record.ts';
+import { isoTime } from '../../platform/service/operator/shapes.ts';
+import type { FindShares } from '../../seal/supervisor/backup-key.ts';
+import { Failure } from '../failure.ts';
+import { print, printFacts, printJson, quoteForShell } from '../output.ts';
+import { parsePath } from '../path-argument.ts';
+import type { Flags } from '../program.ts';
+import { progressLine, readableSize } from '../progress.ts';
+import {
+  addBucketOptions,
+  addSealOptions,
+  type BackupSettings,
+  givenShares,
+  settingFlags,
+} from './bucket.ts';
+
+export interface DrillOptions {
+  /** The absolute path of the folder in which the copy is made. Default: the data folder. */
+  readonly scratch: string | undefined;
+  readonly findShares: FindShares;
+  readonly signal: AbortSignal;
+  readonly progress: (step: 'restored' | 'decrypted', bytes: number) => void;
+}
+
+export interface DrillResult extends DrillCounts {
+  readonly passed: boolean;
+  readonly repository: string;
+  /** The time of the restored point, in milliseconds since the epoch. */
+  readonly restoredTo: number;
+  /** The number of losses that the restore found. */
+  readonly losses: number;
+}
+
+export type RunDrill = (flags: Flags, options: DrillOptions) => Promise<DrillResult>;
+
+export function registerDrill(backup: Command, settings: BackupSettings, run: RunDrill): void {
+  const command = backup
+    .command('drill')
+    .description('prove that the backup restores and decrypts, in a copy that is then removed')
+    .option('--data <folder>', 'the server’s data folder, which gets the record of the drill (LOCKHOLM_DATA)')
+    .option('--backup <repository>', 'a folder or s3://BUCKET/PREFIX (LOCKHOLM_BACKUP)', parsePath)
+    .option('--scratch <folder>', 'where to make the copy (default: the data folder)', parseFolder);
+  addSealOptions(addBucketOptions(command, settings), settings)
+    .option('--json', 'print JSON')
+    .addHelpText(
+      'after',
+      '\nRun it as the server’s user. To test the recovery copy of the seal, name it with --seal.',
+    )
+    .action(async ({ scratch, json }: { readonly scratch?: string; readonly json?: boolean }) => {
+      const [line, stopping] = [progressLine(), new AbortController()];
+      for (const signal of ['SIGINT', 'SIGTERM'])
+        process.once(signal, () =>
+          stopping.abort(new Failure('The drill was stopped, and its copy removed.')),
+        );
+      const result = await run(settingFlags(command), {
+        scratch,
+        findShares: givenShares(command),
+        signal: stopping.signal,
+        progress: (step, bytes) => line.show(`${readableSize(bytes)} ${step}`),
+      }).finally(() => line.end());
+      (json ? showJson : showText)(result);
+      if (!result.passed)
+        throw new Failure(
+          `The drill failed. To see what is missing or damaged: lockholm backup verify ${quoteForShell(result.repository)}`,
+        );
+    });
+}
+
+function parseFolder(given: string): string {
+  if (statSync(given, { throwIfNoEntry: false })?.isDirectory()) return resolve(given);
+  throw new InvalidArgumentError('Name a folder that exists.');
+}
+
+const showJson = ({ passed, restoredTo, losses, read, bytes, damaged, unproved }: DrillResult): void =>
+  printJson({
+    Passed: passed,
+    RestoredTo: isoTime(restoredTo),
+    Losses: losses,
+    Read: read,
+    Bytes: bytes,
+    Damaged: damaged,
+    Unproved: unproved,
+  });
+
+function showText({ passed, restoredTo, losses, read, bytes, damaged, unproved }: DrillResult): void {
+  const lines = (counts: DrillCounts['read']) => Object.entries(counts).map(([noun, n]) => `${noun}: ${n}`);
+  printFacts([
+    ['restored', `the state of ${isoTime(restoredTo)}`],
+    ['read', ...lines(read), `content: ${readableSize(bytes)}`],
+    ['not proved', ...lines(unproved)],
+    ['DAMAGED', ...lines({ ...damaged, ...(losses > 0 && { 'losses in the restore': losses }) })],
+  ]);
+  if (passed) print('The drill passed, and its copy is removed.');
+}

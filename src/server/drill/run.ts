@@ -1,0 +1,117 @@
+/** `lockholm backup drill`: restores the newest point, and starts a server on it that only reads (docs/decisions/drill.md). */
+
+import { statfsSync } from 'node:fs';
+import { join } from 'node:path';
+import { type DrillCounts, recordDrill } from '../../backup/drill-record.ts';
+import { bucketRepository } from '../../backup/repository/bucket.ts';
+import { RepositoryCipher } from '../../backup/repository/cipher.ts';
+import { restoreBackup } from '../../backup/restore/restore.ts';
+import type { DrillOptions, DrillResult } from '../../cli/backup/drill.ts';
+import { MIB } from '../../core/lru-cache.ts';
+import { allTables } from '../../operator/subsystems.ts';
+import { BucketClient } from '../../platform/bucket/client.ts';
+import { openDataFolder } from '../../platform/files/data-folder.ts';
+import { backupKeyFrom, requireOpenSeal } from '../../seal/supervisor/backup-key.ts';
+import { requireOpensPoint } from '../../seal/supervisor/restore-check.ts';
+import type { ServerSeal } from '../../seal/supervisor/server-seal.ts';
+import { backupBucket } from '../../settings/backup.ts';
+import { loadSettings, type Settings } from '../../settings/settings.ts';
+import { DRILL_ARGUMENT } from '../ipc.ts';
+import { frontProgram } from '../serve.ts';
+import { startSupervisor } from '../supervisor.ts';
+import { createScratch } from './scratch.ts';
+
+/** The scratch folder may share its disk with the live server. The drill leaves it a tenth, or this if that is less. */
+const RESERVED_BYTES = 2048 * MIB;
+
+interface Drill extends DrillOptions {
+  readonly settings: Settings;
+  readonly repository: string;
+  readonly seal: ServerSeal;
+  readonly scratch: string;
+}
+
+/** Runs a drill and records its result. One that cannot begin, or that is interrupted, keeps the previous record. */
+export async function runDrill(settings: Settings, options: DrillOptions): Promise<DrillResult> {
+  const { backup: repository } = settings;
+  if (repository === null)
+    throw new Error(
+      'No backup repository is set. Name the server’s settings with --config, or give --backup.',
+    );
+  const seal = await requireOpenSeal(settings, options.findShares, 'A drill decrypts the backup');
+  // A front that starts with such a seal would complete the rotation, and rewrite the file.
+  if (seal.isRotating) throw new Error('The seal is being rotated. Repeat the drill when that is complete.');
+  const { path: data } = await openDataFolder(settings.data);
+  await using closing = new AsyncDisposableStack();
+  const scratch = await createScratch(data, options.scratch ?? data, closing);
+  const record = (passed: boolean, unproved: number) =>
+    recordDrill(data, { time: Date.now(), passed, repository, seal: settings.seal, unproved });
+  try {
+    const drill = { ...options, settings, repository, seal, scratch };
+    const copy = join(scratch, 'data');
+    const { pendingRestore, losses } = await restoreCopy(drill, copy);
+    const counts = await readCopy(drill, copy);
+    const passed = losses.length + sum(counts.damaged) === 0;
+    await record(passed, sum(counts.unproved));
+    return { ...counts, passed, losses: losses.length, restoredTo: pendingRestore.time, repository };
+  } catch (error) {
+    options.signal.throwIfAborted();
+    await record(false, 0);
+    throw error;
+  }
+}
+
+const sum = (counts: DrillCounts['read']): number => Object.values(counts).reduce((a, b) => a + b, 0);
+
+async function restoreCopy({ settings, repository, seal, scratch, signal, progress }: Drill, data: string) {
+  const bucket = backupBucket(settings);
+  return restoreBackup({
+    backup: repository,
+    repository:
+      bucket && bucketRepository(new BucketClient(bucket), new RepositoryCipher(await backupKeyFrom(seal))),
+    data,
+    tables: allTables,
+    waitsForContent: true,
+    checkSeal: (point) => requireOpensPoint(settings, seal, point),
+    progress(bytes) {
+      signal.throwIfAborted();
+      requireReserve(scratch);
+      progress('restored', bytes);
+    },
+  });
+}
+
+function requireReserve(folder: string): void {
+  const { bavail, blocks, bsize } = statfsSync(folder);
+  if (bavail < Math.min(blocks / 10, RESERVED_BYTES / bsize))
+    throw new Error('The disk has no space for a copy of the data. Name a folder on another with --scratch.');
+}
+
+async function readCopy({ settings, seal, signal, progress }: Drill, data: string): Promise<DrillCounts> {
+  signal.throwIfAborted();
+  // The copy gets the default settings, so it has no address of the live database, repository, bucket or hosts.
+  const own = loadSettings({ flags: { data, seal: settings.seal, logLevel: 'error' }, env: {}, cwd: data });
+  let result: DrillCounts | undefined;
+  let problem: string | undefined;
+  const onProblem = (message: string): void => {
+    problem ??= message;
+  };
+  const supervisor = startSupervisor({
+    front: { ...frontProgram(own), argv: [DRILL_ARGUMENT] },
+    data,
+    seal,
+    isSealShared: true,
+    onDrill(counts, isComplete) {
+      progress('decrypted', counts.bytes);
+      if (!isComplete) return;
+      result = counts;
+      supervisor.stop();
+    },
+    onRefused: onProblem,
+    onFatal: onProblem,
+  });
+  signal.addEventListener('abort', () => supervisor.stop());
+  await supervisor.stopped;
+  if (result === undefined) throw new Error(`The restored copy could not be read: ${problem}`);
+  return result;
+}
