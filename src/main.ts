@@ -4,6 +4,7 @@ import type { Command } from 'commander';
 import type { BackupSettings } from './cli/backup/bucket.ts';
 import { type Register, registerCommands } from './cli/command-tree.ts';
 import { EXIT_USAGE, Failure } from './cli/failure.ts';
+import { resolveAccountNames } from './cli/id-arguments.ts';
 import { type Flags, newProgram, resolveDataFolders, runProgram } from './cli/program.ts';
 import type { ServeFlag } from './cli/serve.ts';
 import { findSettingsFile } from './cli/settings-file.ts';
@@ -162,4 +163,5 @@ async function programFor(words: readonly string[]): Promise<Command> {
 
 const program = await programFor(argv.slice(2));
 resolveDataFolders(program, (given) => settingsFor(given).data);
+resolveAccountNames(program);
 process.exitCode = await runProgram(program, argv, env);

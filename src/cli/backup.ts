@@ -13,6 +13,7 @@ import { registerVerify } from './backup/verify.ts';
 export function registerBackup(program: Command, settings: BackupSettings): void {
   const backup = program
     .command('backup')
+    .summary('make, test, restore and delete backups')
     .description('make backups of a running server, check them, restore them, delete them');
   registerInit(backup, settings);
   registerCreate(backup);

@@ -12,6 +12,7 @@ import { registerVerify } from './custody/verify.ts';
 export function registerCustody(program: Command): void {
   const custody = program
     .command('custody')
+    .summary('can they read it without you?')
     .description('who could read what a key protects, by which path, and what would stop them');
   registerCompare(custody);
   registerAsk(custody);

@@ -49,6 +49,7 @@ import { registerZeroize } from './hsm/zeroize.ts';
 export function registerHsm(program: Command): void {
   const hsm = program
     .command('hsm')
+    .summary('activate, unlock and use HSMs, or host them on your machine')
     .description('activate, unlock and use HSMs, over TLS that terminates inside them: docs/use/hsm.md')
     .hook('preAction', (_, command) => {
       applyCloudHsmVariables(command);

@@ -1,10 +1,40 @@
-/** Parsers for the ids that people type. The server checks them too, but answers with a regular expression. */
-import { InvalidArgumentError } from 'commander';
+/** The names and ids that people type. The server checks ids too, but answers with a regular expression. */
+import { type Command, InvalidArgumentError } from 'commander';
 import { parseAccountId } from '../core/ids.ts';
+import type { Target } from './command-line.ts';
+import { EXIT_USAGE, Failure } from './failure.ts';
 
-export function parseAccountArgument(given: string): string {
+export const ACCOUNT_HELP = 'its name, or its id of twelve digits';
+
+/** Replaces the name in each argument or option called `account` by the account's id, before the command runs. */
+export function resolveAccountNames(program: Command): void {
+  program.hook('preAction', async (_, command) => {
+    const { account, ...target } = command.opts<Target & { readonly account?: string }>();
+    if (typeof account === 'string') command.setOptionValue('account', await findAccountId(account, target));
+    const index = command.registeredArguments.findIndex((each) => each.name() === 'account');
+    const given: unknown = command.processedArgs[index];
+    if (typeof given === 'string') command.processedArgs[index] = await findAccountId(given, target);
+  });
+}
+
+/** An id always means itself, even if another account has it as its name. Rejects unless one account has the name. */
+async function findAccountId(given: string, { data, profile, endpointUrl }: Target): Promise<string> {
   if (parseAccountId(given) !== undefined) return given;
-  throw new InvalidArgumentError('It takes an id of twelve digits. To list them: lockholm account list');
+  const { askServer } = await import('./operator-client.ts');
+  const listed = data && !profile && !endpointUrl ? await askServer(data, 'ListAccounts', {}) : undefined;
+  if (listed === undefined)
+    throw new Failure(
+      `Give the twelve digits of ${given}. Only the operator of a running server can use names.`,
+      EXIT_USAGE,
+    );
+  const [id, ...others] = listed.Accounts.filter(({ Name }) => Name === given).map((each) => each.AccountId);
+  if (id === undefined)
+    throw new Failure(`There is no account ${given}. To list them: lockholm account list`, EXIT_USAGE);
+  if (others.length === 0) return id;
+  throw new Failure(
+    `Several accounts are named ${given}. Give one of ${[id, ...others].join(', ')}.`,
+    EXIT_USAGE,
+  );
 }
 
 export function parseOrderArgument(given: string): string {

@@ -8,6 +8,7 @@ import { registerList } from './key-store/list.ts';
 export function registerKeyStore(program: Command): void {
   const keyStore = program
     .command('key-store')
+    .summary('keep KMS keys in HSMs')
     .description('keep KMS keys in HSMs: docs/use/custom-key-store.md');
   registerCreate(keyStore);
   registerCreateExternal(keyStore);

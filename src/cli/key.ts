@@ -1,11 +1,13 @@
 import type { Command } from 'commander';
 import { registerCreate } from './key/create.ts';
 import { registerImport } from './key/import.ts';
+import { registerLifeCycle } from './key/life-cycle.ts';
 import { registerList } from './key/list.ts';
 
 export function registerKey(program: Command): void {
-  const key = program.command('key').description('create, import and list KMS keys: docs/use/keys.md');
+  const key = program.command('key').description('create, import, rotate, disable and delete KMS keys');
   registerCreate(key);
   registerImport(key);
   registerList(key);
+  registerLifeCycle(key);
 }

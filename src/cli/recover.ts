@@ -17,6 +17,7 @@ interface Options extends RequestOptions, Decisions {
 export function registerRecover(program: Command, settings: BackupSettings): void {
   const command = program
     .command('recover')
+    .summary('say what a server has lost, and bring it back into service')
     .description('say what a server has lost or refuses, and bring it back into service')
     .option('--yes', 'do what is shown; without this, it is only shown')
     .option('--rows <digest>', 'the refused rows to accept, as lockholm admin rows check names them')

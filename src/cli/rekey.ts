@@ -2,13 +2,13 @@
 
 import { type Command, InvalidArgumentError } from 'commander';
 import type { BackupDescription } from '../backup/operations/describe-backup.ts';
-import { parseKeyId } from '../core/ids.ts';
 import * as kms from '../core/shapes/kms.ts';
 import { isBucketUrl } from '../platform/bucket/settings.ts';
 import { ApiClient, ApiFailure } from './api-client.ts';
 import { addProfileOptions, findServer, type ProfileOptions } from './api-profile.ts';
 import { withTarget } from './command-line.ts';
 import { EXIT_INCOMPLETE, Failure } from './failure.ts';
+import { KEY_HELP, parseKeyArgument } from './key/alias.ts';
 import { callOperator } from './operator-client.ts';
 import { printJson, printLines, quoteForShell } from './output.ts';
 import { addServerOptions } from './program.ts';
@@ -36,7 +36,7 @@ export function registerRekey(program: Command): void {
     .command('rekey')
     .argument('<objects>', 's3://BUCKET or s3://BUCKET/PREFIX')
     .description('re-encrypt objects under another key; if interrupted, run it again')
-    .requiredOption('--key <key>', 'the alias, id or ARN of the KMS key')
+    .requiredOption('--key <key>', KEY_HELP, parseKeyArgument)
     .option(
       '--also-before <time>',
       'include objects under that key that were written before this time',
@@ -112,9 +112,8 @@ function defaultKeyCommand(bucket: string, KMSMasterKeyID: string): string {
 }
 
 async function planCopies(bucket: string, options: Options): Promise<CopyPlan> {
-  const { key, alsoBefore = 0, acceptRetention } = options;
+  const { key: KeyId, alsoBefore = 0, acceptRetention } = options;
   const api = await ApiClient.open(options);
-  const KeyId = /^(?:arn:|alias\/)/.test(key) || parseKeyId(key) ? key : `alias/${key}`;
   const { Arn: keyArn = '', KeyState } = (await api.call(kms, 'DescribeKey', { KeyId })).KeyMetadata ?? {};
   if (KeyState !== 'Enabled') throw new Failure(`${KeyId} is ${KeyState}. Name a key that is enabled.`);
   const lock = await documentOf(api, { bucket }, 'object-lock', 'ObjectLockConfiguration');

@@ -9,6 +9,7 @@ import { registerShow } from './seal/show.ts';
 export function registerSeal(program: Command, create: CreateSeal): void {
   const seal = program
     .command('seal')
+    .summary('choose what opens the data: a file, a device or a quorum')
     .description('choose what opens the data: a file, a program, a device or a quorum');
   for (const register of [registerShow, registerAdd, registerRemove, registerRotate, registerShare])
     register(seal);

@@ -48,6 +48,7 @@ export interface ServeParts {
 export function registerServe(program: Command, { flags, start }: ServeParts): void {
   const command = program
     .command('serve')
+    .summary('start the server')
     .description(
       'start the server; at SIGTERM or Ctrl-C it finishes running requests and its backup, and stops',
     )
@@ -56,6 +57,7 @@ export function registerServe(program: Command, { flags, start }: ServeParts): v
       'settings as YAML, by the names of these flags (LOCKHOLM_CONFIG; default: ./lockholm.yaml)',
     );
   addSettingFlags(command, flags);
+  hideRareFlags(command, flags);
   command.action(async (_, self: Command) => {
     const served = await start(givenFlags(self));
     void served.ready.then(async (summary) => {
@@ -65,6 +67,31 @@ export function registerServe(program: Command, { flags, start }: ServeParts): v
     const { exitCode, refusal } = await served.stopped;
     if (refusal !== undefined) throw new Failure(refusal);
     process.exitCode = exitCode;
+  });
+}
+
+/** The settings that most people need. */
+const COMMON = [
+  'data',
+  'listen',
+  'console-listen',
+  'admin-listen',
+  'tls',
+  'tls-cert',
+  'tls-key',
+  'seal',
+  'backup',
+  'store',
+  'objects',
+  'dev',
+];
+
+function hideRareFlags(command: Command, flags: readonly ServeFlag[]): void {
+  const isRare = (option: Option) => flags.some(({ key }) => key === option.name() && !COMMON.includes(key));
+  const rare = command.options.filter(isRare).map((option) => option.hideHelp());
+  command.option('--help-all', `also list the other ${rare.length} settings`).on('option:help-all', () => {
+    for (const option of rare) option.hideHelp(false);
+    command.help();
   });
 }
 

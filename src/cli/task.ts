@@ -7,10 +7,9 @@ import { messageOf } from '../core/errors.ts';
 import { lockFile } from '../platform/database/sqlite/exclusive-file.ts';
 import { type ApiClient, ApiFailure } from './api-client.ts';
 import { addProfileOptions, loadProfile, type ProfileOptions } from './api-profile.ts';
-import { serverFlags } from './command-line.ts';
 import { Failure } from './failure.ts';
 import { print, printJson, printNotice } from './output.ts';
-import { addServerOptions, newProgram } from './program.ts';
+import { addServerOptions } from './program.ts';
 import { createPrivateFolder, statePath } from './user-state.ts';
 
 export interface TaskOptions extends ProfileOptions {
@@ -107,8 +106,6 @@ export async function finishTask(options: TaskOptions, result: TaskResult): Prom
 
 /** With an endpoint, the report is requested as the tenant, from the server that the task has called. */
 async function printCustody(options: TaskOptions, subject: string): Promise<void> {
-  const flags = serverFlags({ ...options, endpointUrl: (await loadProfile(options)).endpoint.origin });
-  const custody = newProgram();
-  (await import('./custody/report.ts')).registerReport(custody);
-  await custody.parseAsync(['report', '--data', options.data, ...flags, '--', subject], { from: 'user' });
+  const endpointUrl = (await loadProfile(options)).endpoint.origin;
+  await (await import('./custody/report.ts')).printAnswers({ ...options, endpointUrl }, subject);
 }

@@ -3,7 +3,10 @@ import { registerConnect } from './volume/connect.ts';
 import { registerRevoke } from './volume/revoke.ts';
 
 export function registerVolume(program: Command): void {
-  const volume = program.command('volume').description('use block volumes: docs/use/volumes.md');
+  const volume = program
+    .command('volume')
+    .summary('use block volumes')
+    .description('use block volumes: docs/use/volumes.md');
   registerConnect(volume);
   registerRevoke(volume);
 }

@@ -69,7 +69,7 @@ test('help exits with 0, and an invalid command line with 2', async () => {
 });
 
 test('common mistakes get an error that says what to do', async () => {
-  await fails(2, /twelve digits.*lockholm account list/, 'account', 'create-access-key', 'shop');
+  await fails(2, /no account shpo.*lockholm account list/, 'account', 'create-access-key', 'shpo');
   await fails(2, /lockholm orders list/, 'orders', 'show', '1234');
   await fails(2, /such as kms:Decrypt/, 'policy', 'who-can', 'decrypt', 'payroll');
   await fails(2, /ask the operator/, 'admin', 'storage', 'erase', '--profile', 'acme');
@@ -102,11 +102,17 @@ test('a missing receipt file is named in the error', async () => {
 });
 
 test('the help of serve lists each flag with its variable and default', async () => {
-  const { stdout } = await lockholm(['serve', '--help'], { env: { COLUMNS: '200' } });
+  const { stdout } = await lockholm(['serve', '--help-all'], { env: { COLUMNS: '200' } });
   const text = stdout.replace(/\s+/g, ' ');
   assert.match(text, /--listen <host:port> .*\(LOCKHOLM_LISTEN; default: 127\.0\.0\.1:4566\)/);
   assert.match(text, /--hsm-port <port> .*\(LOCKHOLM_HSM_PORT; default: 2223\)/);
   assert.match(text, /--seal <file> .*\(LOCKHOLM_SEAL; default: <data>\/seal\)/);
+});
+
+test('the short help of serve has a dozen settings, and says where the others are', async () => {
+  const { stdout } = await run('serve', '--help');
+  assert.equal(stdout.match(/\(LOCKHOLM_(?!CONFIG)/g)?.length, 12);
+  assert.match(stdout, /--help-all +also list the other \d+ settings/);
 });
 
 test('an older Node is refused because its sandbox is incomplete', () => {
@@ -206,6 +212,19 @@ test('a new credentials file is accessible only to its owner', async () => {
   const file = join(folder, 'new-credentials');
   assert.equal((await run('account', 'create', '--profile-file', file)).code, 0);
   assert.equal(statSync(file).mode & 0o777, 0o600);
+});
+
+test('an account can be given by its name, unless that is ambiguous or another account’s id', async () => {
+  const create = (name: string) => json<Made>('account', 'create', '--name', name);
+  const { AccountId, AccessKey } = await create('bakery');
+  await create(AccountId);
+  for (const given of ['bakery', AccountId]) {
+    const { stdout } = await run('account', 'access-key', 'list', '--account', given);
+    assert.ok(stdout.includes(AccessKey.AccessKeyId), given);
+  }
+  assert.ok((await run('account', 'create-access-key', 'bakery')).stdout.includes(AccountId));
+  await create('bakery');
+  await fails(2, /Several accounts are named bakery/, 'account', 'create-access-key', 'bakery');
 });
 
 test('access keys are listed, named, disabled and enabled', async () => {

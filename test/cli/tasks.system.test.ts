@@ -202,7 +202,7 @@ lockholm hsm key wrap aes-kw --payload-filter attr.label=archive --wrapping-filt
 });
 
 test('users and administrators get their rights, and the documented policy requires keys in HSMs', async () => {
-  const [create = '', forbid = ''] = shellBlocks('docs/use/keys.md');
+  const [create = '', , forbid = ''] = shellBlocks('docs/use/keys.md');
   assert.match(await run(create), /^alias\/payroll .* Enabled .* key store vault$/m);
   await run(
     'lockholm key create managed --admin billing --json\nlockholm key create invoices --user billing --json',
@@ -240,6 +240,26 @@ test('users and administrators get their rights, and the documented policy requi
     /custody answer is not available: AccessDenied/,
   );
   await encrypt('alias/hard', billing);
+});
+
+test('a key is rotated, disabled, deleted and brought back by its name', async () => {
+  const [rotate = '', disable = '', remove = '', enable = ''] =
+    shellBlocks('docs/use/keys.md')[1]?.split('\n') ?? [];
+  assert.match(await run(rotate), /alias\/invoices was rotated/);
+  assert.match(await run('lockholm key delete invoices', 2), /After 30 days, all data under it is lost/);
+  await run(disable);
+  await assert.rejects(encrypt('alias/invoices'), { code: 'DisabledException' });
+  assert.match(await run(remove), /will be deleted at .*lockholm key enable alias\/invoices/);
+  await assert.rejects(encrypt('alias/invoices'), { code: 'KMSInvalidStateException' });
+  await run(enable);
+  await encrypt('alias/invoices');
+});
+
+test('the shell completes commands and flags', async () => {
+  const shown = await run(`source <(lockholm admin completion)
+tab() { COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _lockholm || true; echo "[\${COMPREPLY[*]}]"; }
+tab lockholm cust; tab lockholm hsm ho; tab lockholm key delete payroll --day; tab lockholm key import name ''`);
+  assert.equal(shown, '[custody custodians]\n[host]\n[--days]\n[]\n');
 });
 
 test('saved secrets are not used to erase HSMs, or with another anchor or identity', async () => {

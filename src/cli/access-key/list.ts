@@ -1,5 +1,4 @@
 import type { Command } from 'commander';
-import { parseAccountArgument } from '../id-arguments.ts';
 import { callOperator } from '../operator-client.ts';
 import { printJson, printTable } from '../output.ts';
 import { addServerOptions } from '../program.ts';
@@ -14,7 +13,7 @@ export function registerList(accessKey: Command): void {
   const command = accessKey
     .command('list')
     .description('list access keys, without their secrets')
-    .option('--account <account>', 'list only the keys of this account', parseAccountArgument);
+    .option('--account <account>', 'list only the keys of this account');
   addServerOptions(command).action(async ({ data, json, account }: Options) => {
     const listed = await callOperator(data, 'ListAccessKeys', { AccountId: account });
     if (json) {

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { type RequestOptions, requireRequest, withRequestOptions } from '../custodians/request.ts';
-import { parseAccountArgument } from '../id-arguments.ts';
+import { ACCOUNT_HELP } from '../id-arguments.ts';
 import { addServerOptions } from '../program.ts';
 import { parseRecipient } from './key-options.ts';
 
@@ -8,7 +8,7 @@ export function registerAnnounceRecipient(account: Command): void {
   const command = account
     .command('announce-recipient')
     .description('request a new age recipient for an account that lost its keys; it applies after seven days')
-    .argument('<account>', 'twelve digits', parseAccountArgument)
+    .argument('<account>', ACCOUNT_HELP)
     .argument('<recipient>', 'age1...', parseRecipient);
   addServerOptions(withRequestOptions(command)).action(
     (AccountId: string, Recipient: string, options: RequestOptions & { readonly data: string }) =>

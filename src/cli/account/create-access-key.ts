@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { assertDefined } from '../../core/ids.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
-import { parseAccountArgument } from '../id-arguments.ts';
+import { ACCOUNT_HELP } from '../id-arguments.ts';
 import { checkKeyOptions, deliverKey, type KeyOptions } from '../new-access-key.ts';
 import { callOperator } from '../operator-client.ts';
 import { addServerOptions } from '../program.ts';
@@ -16,7 +16,7 @@ export function registerCreateAccessKey(account: Command): void {
   const command = account
     .command('create-access-key')
     .description('create another root access key, to replace one or because one was lost')
-    .argument('<account>', 'twelve digits', parseAccountArgument)
+    .argument('<account>', ACCOUNT_HELP)
     .option('--name <name>', 'a name for the key, shown in lists and by `lockholm audit who`');
   addServerOptions(withRequestOptions(addKeyOptions(command))).action(
     async (accountId: string, { name, ...options }: Options) => {

@@ -8,7 +8,7 @@ import { ignoreMissing } from '../../platform/files/missing-files.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { Failure } from '../failure.ts';
 import { ask } from '../hsm/prompt.ts';
-import { parseAccountArgument } from '../id-arguments.ts';
+import { ACCOUNT_HELP } from '../id-arguments.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson, printNotice } from '../output.ts';
 import { addServerOptions } from '../program.ts';
@@ -22,7 +22,7 @@ interface Options extends RequestOptions {
 export function registerResume(account: Command): void {
   const command = account
     .command('resume')
-    .argument('<account>', 'its id', parseAccountArgument)
+    .argument('<account>', ACCOUNT_HELP)
     .description('end the suspension of an account after a restore')
     .option('--yes', 'do not ask');
   addServerOptions(withRequestOptions(command)).action(

@@ -2,7 +2,7 @@
 
 import { DAY_MS, parseIsoDate } from '../../core/clock.ts';
 import { didYouMean } from '../../core/did-you-mean.ts';
-import { accountInArn, parseAccountId, parseKeyId } from '../../core/ids.ts';
+import { accountInArn, parseKeyId } from '../../core/ids.ts';
 import { isOwnerCopy, type JournalEntry } from '../../platform/audit/contract.ts';
 import { type Body, type Envelope, parseBody, parseEnvelope } from '../../platform/audit/entry.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
@@ -36,9 +36,6 @@ const AGO = /^([0-9]{1,9})([smhd])$/;
 /** Builds a filter from the options. Rejects with a Failure for an invalid option or an unknown alias. */
 export async function makeFilter(data: string, options: FilterOptions, now: number): Promise<Filter> {
   const { account, key, event, operatorCredential } = options;
-  if (account !== undefined && parseAccountId(account) === undefined) {
-    throw new Failure(`--account takes twelve digits, not ${account}.`, EXIT_USAGE);
-  }
   const { since, until } = timesOf(options, now);
   const keys = key === undefined ? undefined : await namedKeys(data, key);
   const matches = (entry: JournalEntry): boolean => {

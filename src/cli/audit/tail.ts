@@ -43,7 +43,7 @@ export function registerTail(audit: Command): void {
     .option('--since <time>', 'a time such as 2026-11-24T12:00:00Z, or how long ago: 30s, 15m, 2h, 7d')
     .option('--until <time>', 'the end of the period, in the same form as --since')
     .option('--day <day>', 'today, yesterday or a date such as 2026-11-24, in UTC')
-    .option('--account <id>', 'only events of this account: twelve digits')
+    .option('--account <account>', 'only events of this account')
     .option('--key <id>', 'events on this key: its id or ARN, or an alias, now or at that time')
     .option('--event <name>', 'events of this name, such as Decrypt')
     .option(

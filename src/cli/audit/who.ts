@@ -46,7 +46,7 @@ export function registerWho(audit: Command): void {
     .option('--day <day>', 'today, yesterday or a date such as 2026-11-24, in UTC')
     .option('--since <time>', 'a time such as 2026-11-24T12:00:00Z, or how long ago: 30s, 15m, 2h, 7d')
     .option('--until <time>', 'the end of the period, in the same form as --since')
-    .option('--account <id>', 'only calls of this account: twelve digits');
+    .option('--account <account>', 'only calls of this account');
   addServerOptions(addProfileOptions(command)).action(
     async (key: string, { json, ...options }: WhoOptions) => {
       const users = await usersOf({ ...options, key });

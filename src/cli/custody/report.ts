@@ -13,7 +13,7 @@ import { EXIT_USAGE, Failure } from '../failure.ts';
 import { print, printJson, printNotice } from '../output.ts';
 import { progressLine } from '../progress.ts';
 import { addCustodyOptions, type CustodyOptions, callCustody } from './connection.ts';
-import { reportText } from './text.ts';
+import { answerLines, reportText } from './text.ts';
 
 interface Options extends CustodyOptions {
   readonly html?: string;
@@ -61,6 +61,16 @@ export function registerReport(custody: Command): void {
 
 const PIPE_WIDTH = 120;
 
+/** Prints the answers for one subject, without what the report says about the whole server. */
+export async function printAnswers(options: CustodyOptions, subject: string): Promise<void> {
+  const report = withDistinctAliases(await fetchReport(options, subject));
+  print(
+    answerLines(report, process.stdout.columns ?? PIPE_WIDTH, options)
+      .join('\n')
+      .trimEnd(),
+  );
+}
+
 function parseFailIf(text: string): Condition {
   try {
     return parseCondition(text);
@@ -69,7 +79,7 @@ function parseFailIf(text: string): Condition {
   }
 }
 
-async function fetchReport(options: Options, subject: string | undefined): Promise<Report> {
+async function fetchReport(options: Omit<Options, 'failIf'>, subject: string | undefined): Promise<Report> {
   const line = progressLine();
   const pages: Report[] = [];
   const answers: ReportCustodyResponse[] = [];

@@ -31,6 +31,16 @@ export function reportText(
   target: Target = {},
 ): string {
   const width = Math.max(MIN_WIDTH, columns);
+  return [
+    ...answerLines(report, width, target),
+    ...report.custodians.flatMap((line) => paragraph(line, width)),
+    ...(withDetails ? ['', ...details(report, width, target)] : ending(report, width, target)),
+  ].join('\n');
+}
+
+/** Returns the first part of a report: its warnings, its answers, and what could not be judged. */
+export function answerLines(report: Report, columns: number, target: Target): readonly string[] {
+  const width = Math.max(MIN_WIDTH, columns);
   const { subjects, omitted } = report;
   const [only, ...others] = subjects;
   return [
@@ -45,9 +55,7 @@ export function reportText(
       omitted.map(({ name, reason }) => `${name}: ${reason}`),
       width,
     ),
-    ...report.custodians.flatMap((line) => paragraph(line, width)),
-    ...(withDetails ? ['', ...details(report, width, target)] : ending(report, width, target)),
-  ].join('\n');
+  ];
 }
 
 const ending = (report: Report, width: number, target: Target): readonly string[] =>

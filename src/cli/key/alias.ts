@@ -1,4 +1,11 @@
 import { InvalidArgumentError } from 'commander';
+import { parseKeyId } from '../../core/ids.ts';
+
+export const KEY_HELP = 'the name, id or ARN of the KMS key';
+
+/** Returns what KMS takes as `KeyId`. A bare name is an alias. */
+export const parseKeyArgument = (given: string): string =>
+  /^(?:arn:|alias\/)/.test(given) || parseKeyId(given) ? given : `alias/${given}`;
 
 /** Returns `alias/NAME`, whether or not the prefix was given. */
 export function parseAlias(given: string): string {

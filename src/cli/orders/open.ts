@@ -3,7 +3,6 @@ import { createReadStream } from 'node:fs';
 import { type Command, InvalidArgumentError } from 'commander';
 import type { OperatorInput } from '../../platform/service/operator/api.ts';
 import { Failure } from '../failure.ts';
-import { parseAccountArgument } from '../id-arguments.ts';
 import { callOperator } from '../operator-client.ts';
 import { printNotice } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
@@ -25,7 +24,7 @@ export function registerOpen(orders: Command): void {
     .command('open')
     .description('record an order; its items are listed and decrypted only after approval')
     .argument('[scope...]', 's3://BUCKET/PREFIX, or the ARN of a resource')
-    .requiredOption('--account <id>', 'the account whose content is demanded', parseAccountArgument)
+    .requiredOption('--account <account>', 'the account whose content is demanded')
     .requiredOption('--authority <name>', 'the court or agency')
     .requiredOption('--law <jurisdiction>', 'its jurisdiction, such as US or DE')
     .requiredOption('--basis <text>', 'the legal basis')

@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
+import { KEY_HELP, parseKeyArgument } from '../key/alias.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
@@ -8,7 +9,7 @@ export function registerReset(policy: Command): void {
   const command = policy
     .command('reset')
     .description('restore the default policy of a key whose policy no principal can change')
-    .argument('<key>', 'its ARN, id or alias');
+    .argument('<key>', KEY_HELP, parseKeyArgument);
   addServerOptions(withRequestOptions(command)).action(
     async (Key: string, { data, json, ...options }: RequestOptions & { data: string; json?: boolean }) => {
       if (await writeRequest(data, 'ResetKeyPolicy', { Key }, options)) return;

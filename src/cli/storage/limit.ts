@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError } from 'commander';
-import { parseAccountArgument } from '../id-arguments.ts';
+import { ACCOUNT_HELP } from '../id-arguments.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
@@ -17,7 +17,7 @@ export function registerLimit(storage: Command): void {
   const command = storage
     .command('limit')
     .description('limit how much an account may store, and how many HSMs it may run')
-    .argument('<account>', 'twelve digits', parseAccountArgument)
+    .argument('<account>', ACCOUNT_HELP)
     .argument(
       '[size]',
       'such as 500GiB; `default` for a share of the free space; `none` for no limit; leave it out to set only --hsms',

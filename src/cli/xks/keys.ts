@@ -7,6 +7,7 @@ import * as xks from '../../core/shapes/xks.ts';
 import { XKS_PRINCIPAL } from '../../platform/auth/principal-of.ts';
 import { ApiClient } from '../api-client.ts';
 import { type WithPrincipals, withoutDeletedPrincipals } from '../deleted-principals.ts';
+import { parseKeyArgument } from '../key/alias.ts';
 import { createNamedKey } from '../key/named-key.ts';
 import { requireStore } from '../key-store/store.ts';
 import { print } from '../output.ts';
@@ -26,7 +27,9 @@ export const addKeyOptions = (command: Command): Command =>
   command
     .option('--key-store <name>', 'keep the new key in the HSMs of this key store')
     .addOption(
-      new Option('--key <key>', 'expose this KMS key, and add the proxy to its policy').conflicts('keyStore'),
+      new Option('--key <key>', 'expose this KMS key, and add the proxy to its policy')
+        .argParser(parseKeyArgument)
+        .conflicts('keyStore'),
     );
 
 export function registerKeys(group: Command): void {

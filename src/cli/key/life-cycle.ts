@@ -1,0 +1,80 @@
+/** `key rotate`, `disable`, `enable` and `delete`. KMS refuses aliases in these calls, so the key is looked up first. */
+import { type Command, InvalidArgumentError } from 'commander';
+import { assertDefined } from '../../core/ids.ts';
+import * as kms from '../../core/shapes/kms.ts';
+import { ApiClient } from '../api-client.ts';
+import { commandLine } from '../command-line.ts';
+import { Failure } from '../failure.ts';
+import { ask } from '../hsm/prompt.ts';
+import { print, printJson } from '../output.ts';
+import { addTaskOptions, type TaskOptions } from '../task.ts';
+import { KEY_HELP, parseKeyArgument } from './alias.ts';
+import type { Key } from './named-key.ts';
+
+interface Options extends TaskOptions {
+  readonly days?: number;
+  readonly yes?: boolean;
+}
+
+/** Changes the key, and returns what to print. `name` is how the user named it. */
+type Change = (api: ApiClient, key: Key, name: string, options: Options) => Promise<string>;
+
+export function registerLifeCycle(group: Command): void {
+  const add = (name: string, description: string, change: Change): Command =>
+    addTaskOptions(group.command(name).description(description))
+      .argument('<key>', KEY_HELP, parseKeyArgument)
+      .action(async (given: string, options: Options) => {
+        const api = await ApiClient.open(options);
+        const key = await describe(api, given);
+        // The key may be another account's, where its bare id would not reach it.
+        const KeyId = key.Arn ?? key.KeyId;
+        const text = await change(api, { ...key, KeyId }, given, options);
+        if (options.json) printJson({ KeyMetadata: await describe(api, KeyId) });
+        else print(text);
+      });
+  add('rotate', 'give a key new material; the earlier material still decrypts', rotate);
+  add('disable', 'refuse every use of a key, until it is enabled', disable);
+  add('enable', 'allow the use of a key again, and cancel its deletion', enable);
+  add('delete', 'disable a key now, and destroy it after a waiting period', scheduleDeletion)
+    .option('--days <days>', 'the waiting period, from 7 to 30', parseDays, 30)
+    .option('--yes', 'do not ask');
+}
+
+const describe = async (api: ApiClient, KeyId: string): Promise<Key> =>
+  assertDefined((await api.call(kms, 'DescribeKey', { KeyId })).KeyMetadata, 'key');
+
+const rotate: Change = async (api, { KeyId }, name) => {
+  await api.call(kms, 'RotateKeyOnDemand', { KeyId });
+  return `${name} was rotated. Existing data stays under its earlier material.`;
+};
+
+const disable: Change = async (api, { KeyId }, name, options) => {
+  await api.call(kms, 'DisableKey', { KeyId });
+  return `${name} is disabled. To undo that: ${commandLine(options, 'key', 'enable', name)}`;
+};
+
+const enable: Change = async (api, { KeyId, KeyState }, name) => {
+  const isDeleting = KeyState === 'PendingDeletion' || KeyState === 'PendingReplicaDeletion';
+  if (isDeleting) await api.call(kms, 'CancelKeyDeletion', { KeyId });
+  await api.call(kms, 'EnableKey', { KeyId });
+  return `${name} is enabled${isDeleting ? ', and will not be deleted' : ''}.`;
+};
+
+const scheduleDeletion: Change = async (api, { KeyId }, name, options) => {
+  const warning = `${name} stops working now. After ${options.days} days, all data under it is lost.`;
+  if (!options.yes && (await ask(`${warning} Type yes: `, `${warning} To go on, add --yes.`)) !== 'yes')
+    throw new Failure('The key was not changed.');
+  const { DeletionDate } = await api.call(kms, 'ScheduleKeyDeletion', {
+    KeyId,
+    PendingWindowInDays: options.days,
+  });
+  const when =
+    DeletionDate === undefined ? 'after its replicas' : `at ${new Date(DeletionDate).toISOString()}`;
+  return `${name} will be deleted ${when}. To keep it: ${commandLine(options, 'key', 'enable', name)}`;
+};
+
+function parseDays(given: string): number {
+  const days = Number(given);
+  if (Number.isInteger(days) && days >= 7 && days <= 30) return days;
+  throw new InvalidArgumentError('It takes a number from 7 to 30.');
+}
