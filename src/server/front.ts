@@ -65,7 +65,9 @@ const supervisor = listenToSupervisor({
 });
 const settings = freezeSettings((await supervisor.settings) as unknown as Settings);
 const live = new LiveSettings(settings, () => supervisor.reload());
-const log = new JsonLog(settings.logLevel, (line) => process.stderr.write(line));
+const isDrill = process.argv[2] === DRILL_ARGUMENT;
+// The log names damaged objects, and a drill reports only counts.
+const log = new JsonLog(settings.logLevel, (line) => isDrill || process.stderr.write(line));
 const hsmHost = createHsmHosts(settings, () => supervisor.hsmHostWanted(), log);
 pairs.onLost = (lane) => supervisor.pairLost(lane);
 
@@ -109,7 +111,7 @@ try {
     live,
     { pairs, hsmHost, volumeHost, seal: seal.call, halt, wasServing: wasReady },
     log,
-    process.argv[2] === DRILL_ARGUMENT ? drill : undefined,
+    isDrill ? drill : undefined,
   );
   if (front !== undefined) supervisor.ready(front.addresses);
 } catch (thrown) {
@@ -118,6 +120,6 @@ try {
   const refusal = REFUSALS.some((kind) => error instanceof kind);
   log.error('the front did not start', refusal ? { reason: (error as Error).message } : { error });
   if (settings.store !== null && isWorthWaiting(error, wasReady)) process.exit(1);
-  if (refusal) await supervisor.refused((error as Error).message);
+  if (refusal || isDrill) await supervisor.refused((error as Error).message);
   process.exit(error instanceof EngineError ? 1 : FATAL_EXIT);
 }

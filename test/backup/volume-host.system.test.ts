@@ -115,7 +115,7 @@ test('the leader copies ciphertext, and removes the capture that it has replaced
 
 test('a drill beside a node decrypts the written blocks of its volumes', async () => {
   const settings = ['--data', server.data, '--seal', path('seal'), ...backup];
-  const env = { LOCKHOLM_STORE: 'postgres://unreachable.invalid/lockholm' };
+  const env = { LOCKHOLM_STORE: 'postgres://lockholm@127.0.0.1:1/lockholm' };
   const { code, stdout, stderr } = await lockholm(['backup', 'drill', ...settings], { env });
   assert.equal(code, 0, stdout + stderr);
   assert.match(stdout, /volumes: 1\n +content: 1.0 MiB/);

@@ -90,7 +90,7 @@ function requireReserve(folder: string): void {
 async function readCopy({ settings, seal, signal, progress }: Drill, data: string): Promise<DrillCounts> {
   signal.throwIfAborted();
   // The copy gets the default settings, so it has no address of the live database, repository, bucket or hosts.
-  const own = loadSettings({ flags: { data, seal: settings.seal, logLevel: 'error' }, env: {}, cwd: data });
+  const own = loadSettings({ flags: { data, seal: settings.seal }, env: {}, cwd: data });
   let result: DrillCounts | undefined;
   let problem: string | undefined;
   const onProblem = (message: string): void => {
