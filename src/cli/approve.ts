@@ -4,20 +4,37 @@ import { parseSignedFile } from '../operator/custodians/documents.ts';
 import { replaceFileDurably } from '../platform/files/durable-file.ts';
 import { formatFile, readText } from './custodians/files.ts';
 import { signFile } from './custodians/sign.ts';
-import { print, printJson } from './output.ts';
+import { EXIT_USAGE, Failure } from './failure.ts';
+import type { ServerOptions } from './orders/show.ts';
+import { print, printJson, printNotice, quoteForShell } from './output.ts';
 import { parsePath } from './path-argument.ts';
+import { addServerOptions } from './program.ts';
+import { runSigned } from './run.ts';
+
+interface Options extends ServerOptions {
+  readonly key: string;
+  readonly yes?: boolean;
+  readonly run?: boolean;
+}
 
 export function registerApprove(program: Command): void {
-  program
+  const command = program
     .command('approve')
-    .description('read a request or a finding and add your signature to it; needs no server')
+    .description('read a request or a finding and add your signature to it; only --run needs a server')
     .argument('<file>', 'the file, or - for standard input and output', parsePath)
     .requiredOption('--key <file>', 'your SSH key; its .pub file if ssh-agent has the key', parsePath)
-    .option('--yes', 'do not ask')
-    .action(async (path: string, { key, yes }: { readonly key: string; readonly yes?: boolean }) => {
-      const signed = await signFile(parseSignedFile(await readText(path)), key, yes);
-      if (path === '-') return printJson(signed);
-      await replaceFileDurably(path, formatFile(signed), (await stat(path)).mode & 0o777);
-      print(`Yours is signature ${signed.signatures.length} in ${path}.`);
-    });
+    .option('--run', 'then carry it out on the server, because yours is the last signature that it needs')
+    .option('--yes', 'do not ask');
+  addServerOptions(command).action(async (path: string, options: Options) => {
+    const { key, yes, run, json } = options;
+    if (run && path === '-')
+      throw new Failure('--run needs a file, which keeps your signature if the server refuses.', EXIT_USAGE);
+    const signed = await signFile(parseSignedFile(await readText(path)), key, yes);
+    if (path === '-') return printJson(signed);
+    await replaceFileDurably(path, formatFile(signed), (await stat(path)).mode & 0o777);
+    const saved = `Yours is signature ${signed.signatures.length} in ${path}.`;
+    if (!run) return json ? printJson(signed) : print(saved);
+    printNotice(`${saved} Running: lockholm custodians run ${quoteForShell(path)}`);
+    await runSigned(signed, path, options);
+  });
 }

@@ -1,15 +1,16 @@
 import type { Command } from 'commander';
 import { registerDiscard, registerExport } from './orders/archive.ts';
-import { registerDelay, registerProduce, registerReject } from './orders/decide.ts';
+import { registerDelay, registerReject } from './orders/decide.ts';
 import { registerList } from './orders/list.ts';
 import { registerOpen } from './orders/open.ts';
 import { registerReport } from './orders/report.ts';
+import { registerRequest } from './orders/request.ts';
 import { registerShow } from './orders/show.ts';
 
 export function registerOrders(program: Command): void {
   const orders = program.command('orders').description('record legal orders, and follow or reject them');
   registerOpen(orders);
-  registerProduce(orders);
+  registerRequest(orders);
   registerReject(orders);
   registerDelay(orders);
   registerList(orders);

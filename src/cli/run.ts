@@ -1,10 +1,11 @@
 import type { Command } from 'commander';
-import { parseSignedFile } from '../operator/custodians/documents.ts';
+import { parseSignedFile, type SignedFile } from '../operator/custodians/documents.ts';
 import { needsReview } from '../platform/service/custodians/actions.ts';
 import type { OperatorName, OperatorOutput } from '../platform/service/operator/api.ts';
 import { readText } from './custodians/files.ts';
 import { callUnchecked } from './operator-client.ts';
-import { showProduction } from './orders/archive.ts';
+import { collectArchive } from './orders/archive.ts';
+import type { ServerOptions } from './orders/show.ts';
 import { print, printFacts, printJson, printNotice } from './output.ts';
 import { parsePath } from './path-argument.ts';
 import { addServerOptions } from './program.ts';
@@ -12,7 +13,8 @@ import { submitFinding } from './review.ts';
 import { followRotation } from './seal/rotate.ts';
 import { showChanged } from './seal/show.ts';
 
-type FollowUp<Output> = (output: Output, data: string) => Promise<void> | void;
+/** `path` is the file of the request, or `-`. */
+type FollowUp<Output> = (output: Output, data: string, path: string) => Promise<void> | void;
 
 const showCredentials: FollowUp<OperatorOutput<'CreateAccount' | 'CreateAccessKey'>> = ({
   AccountId,
@@ -38,7 +40,7 @@ const followUps: { readonly [Name in OperatorName]?: FollowUp<OperatorOutput<Nam
   CreateAccessKey: showCredentials,
   ApproveSettings: () =>
     print('Settings that can be reloaded are in force. Restart the server for the others.'),
-  ProduceOrder: ({ OrderId }, data) => showProduction(data, OrderId),
+  ProduceOrder: ({ OrderId }, data, path) => collectArchive(data, OrderId, path),
   PutRules: () => print('The rules are in force.'),
   AddSealSlot: (state) => showChanged(state),
   RemoveSealSlot: (state) => showChanged(state),
@@ -54,17 +56,25 @@ export function registerRun(program: Command): void {
     .command('run')
     .description('carry out an approved request, or record a signed finding')
     .argument('<file>', 'the file, or - for standard input', parsePath);
-  addServerOptions(command).action(async (path: string, { data, json }: { data: string; json?: boolean }) => {
-    const file = parseSignedFile(await readText(path));
-    if (file.finding !== undefined) return submitFinding(data, file, json);
-    const { id, operation, input } = file.statement;
-    // The file names the operation, so the compiler cannot relate the output to its follow-up.
-    const followUp = (followUps as Readonly<Record<string, FollowUp<object>>>)[operation];
-    const output = await callUnchecked<object>(data, operation, { ...input, Approval: JSON.stringify(file) });
-    if (json) printJson(output);
-    else await (followUp ?? showMembers)(output, data);
-    if (operation === 'PutRules' && input.First) printNotice(ROTATE_NEXT);
-    if (needsReview(file))
-      printNotice(`The action stays open until it is reviewed: lockholm custodians review ${id}`);
-  });
+  addServerOptions(command).action(async (path: string, options: ServerOptions) =>
+    runSigned(parseSignedFile(await readText(path)), path, options),
+  );
+}
+
+/** Sends the request or finding from the file `path` to the server, and shows the result. */
+export async function runSigned(
+  file: SignedFile,
+  path: string,
+  { data, json }: ServerOptions,
+): Promise<void> {
+  if (file.finding !== undefined) return submitFinding(data, file, json);
+  const { id, operation, input } = file.statement;
+  // The file names the operation, so the compiler cannot relate the output to its follow-up.
+  const followUp = (followUps as Readonly<Record<string, FollowUp<object>>>)[operation];
+  const output = await callUnchecked<object>(data, operation, { ...input, Approval: JSON.stringify(file) });
+  if (json) printJson(output);
+  else await (followUp ?? showMembers)(output, data, path);
+  if (operation === 'PutRules' && input.First) printNotice(ROTATE_NEXT);
+  if (needsReview(file))
+    printNotice(`The action stays open until it is reviewed: lockholm custodians review ${id}`);
 }

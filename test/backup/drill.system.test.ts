@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { hash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, readdirSync } from 'node:fs';
-import { copyFile, mkdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { copyFile, mkdir, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -48,7 +48,11 @@ test('a drill beside a server with custodians decrypts everything it can, and pr
   await establishCustodians(data);
   assert.equal(await readLastDrill(data), undefined);
 
-  const { code, stdout, stderr } = await drill('--json');
+  const [running, seen] = [drill('--json'), new Set<string>()];
+  while (!(await Promise.race([running, delay(20)])))
+    for (const name of await readdir(join(data, 'drill/data')).catch(() => [])) seen.add(name);
+  assert.doesNotMatch([...seen].join(), /credentials|operator/);
+  const { code, stdout, stderr } = await running;
   assert.deepEqual([code, stderr], [0, '']);
   const { Read, Bytes, Unproved } = JSON.parse(stdout);
   assert.deepEqual([Read['key versions'], Read['object versions'], Bytes], [1, 2, 200_000]);

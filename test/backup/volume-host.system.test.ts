@@ -14,6 +14,7 @@ import { callUnchecked } from '../../src/cli/operator-client.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
 import { anyCaller, element, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
+import { establishCustodians } from '../support/custodians.ts';
 import { NbdClient } from '../support/nbd-client.ts';
 import { sql, startPostgres } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
@@ -111,14 +112,6 @@ test('the leader copies ciphertext, and removes the capture that it has replaced
   for (const [name, text] of await filesIn(path('repo'))) assert.ok(!text.includes('ledgerledger'), name);
   await until(async () => captures().length === 1);
   assert.ok(!before.includes(captures()[0] ?? ''));
-});
-
-test('a drill beside a node decrypts the written blocks of its volumes', async () => {
-  const settings = ['--data', server.data, '--seal', path('seal'), ...backup];
-  const env = { LOCKHOLM_STORE: 'postgres://lockholm@127.0.0.1:1/lockholm' };
-  const { code, stdout, stderr } = await lockholm(['backup', 'drill', ...settings], { env });
-  assert.equal(code, 0, stdout + stderr);
-  assert.match(stdout, /volumes: 1\n +content: 1.0 MiB/);
 });
 
 test('if the host fails in the middle of a copy, keys are still backed up, and the copy continues after it', async () => {
@@ -255,4 +248,13 @@ test('after a restore in place, volumes have their present content, and a new re
   server = await start('last', '--backup', path('second-repo'));
   await operator('PromoteServer', { UpToDate: true });
   await assertPresent();
+});
+
+test('a drill beside a node decrypts its volumes without the host that custodians approved', async () => {
+  await establishCustodians(server.data);
+  const settings = ['--data', server.data, '--seal', path('seal'), '--backup', path('second-repo')];
+  const env = { LOCKHOLM_STORE: 'postgres://lockholm@127.0.0.1:1/lockholm' };
+  const { code, stdout, stderr } = await lockholm(['backup', 'drill', ...settings], { env });
+  assert.equal(code, 0, stdout + stderr);
+  assert.match(stdout, /volumes: 1\n +content: 5\d\.\d MiB/);
 });

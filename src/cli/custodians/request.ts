@@ -35,20 +35,30 @@ export async function writeRequest<Name extends OperatorName, const Given>(
   if ((request ?? by ?? reason) === undefined) return false;
   if (!request || !by || !reason)
     throw new Failure('A request needs all of --request, --by and --reason.', EXIT_USAGE);
+  const { file, needs } = await draftRequest<Name, Given>(data, operation, input, { by, reason });
+  await createFile(request, file);
+  const name = request === '-' ? 'FILE' : quoteForShell(request);
+  showFile(file);
+  printNotice(
+    `Nothing has changed yet. This needs your signature, and the approval of ${needs}.\n` +
+      `Each signs with: lockholm custodians approve ${name} --key SSH-KEY\nThen:            lockholm custodians run ${name}`,
+  );
+  return true;
+}
+
+/** Returns the server's unsigned request for a call, and the approvals that it needs, in words. */
+export async function draftRequest<Name extends OperatorName, const Given>(
+  data: string,
+  operation: Name,
+  input: ExactInput<Name, Given>,
+  { by, reason }: Readonly<Record<'by' | 'reason', string>>,
+): Promise<{ file: SignedFile; needs: string }> {
   const { Request, Needs } = await callUnchecked<DraftedRequest>(data, `Request${operation}`, {
     Input: input,
     Requester: by,
     Reason: reason,
   });
-  const file = JSON.parse(Request) as SignedFile;
-  await createFile(request, file);
-  const name = request === '-' ? 'FILE' : quoteForShell(request);
-  showFile(file);
-  printNotice(
-    `Nothing has changed yet. This needs your signature, and the approval of ${Needs}.\n` +
-      `Each signs with: lockholm custodians approve ${name} --key SSH-KEY\nThen:            lockholm custodians run ${name}`,
-  );
-  return true;
+  return { file: JSON.parse(Request), needs: Needs };
 }
 
 /** Shows a request or a finding on standard error. No member can add a line, since the file may be hostile. */

@@ -2,8 +2,12 @@
 
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
+import { open, rm, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
+import { messageOf } from '../../core/errors.ts';
+import { syncFolder } from '../../platform/files/durable-file.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { parseOrderArgument } from '../id-arguments.ts';
 import { callOperator } from '../operator-client.ts';
@@ -33,9 +37,37 @@ export async function waitForArchive(data: string, id: string) {
   }
 }
 
-export async function showProduction(data: string, id: string): Promise<void> {
-  print(`Order ${id} is produced. Items: ${tallyWords(await waitForArchive(data, id))}.`);
-  print(`To get the archive: lockholm orders export ${id} > ${id}.tar.age`);
+/** Waits for the archive, and moves it from the server to the folder of the file `request`, unless that is `-`. */
+export async function collectArchive(data: string, id: string, request: string): Promise<void> {
+  const byHand = `lockholm orders export ${id} > order-${id}.tar.age && lockholm orders discard ${id}`;
+  const path = join(dirname(request), `order-${id}.tar.age`);
+  try {
+    const archive = await waitForArchive(data, id);
+    print(`Order ${id} is produced. Items: ${tallyWords(archive)}.`);
+    if (request === '-') return print(`To get the archive: ${byHand}`);
+    await saveArchive(data, id, path);
+    print(`Give ${path} to the authority, and separately its SHA-256: ${archive.Sha256}`);
+  } catch (error) {
+    throw new Failure(
+      `${messageOf(error)}\nThe request has run. To get its archive: ${byHand}`,
+      undefined,
+      error,
+    );
+  }
+  await callOperator(data, 'DiscardOrderArchive', { OrderId: id });
+}
+
+/** The server's copy is deleted next, so this resolves only when the new file is verified and durable. */
+async function saveArchive(data: string, id: string, path: string): Promise<void> {
+  await using file = await open(path, 'wx');
+  try {
+    await writeFile(file, readArchive(data, id));
+    await file.sync();
+  } catch (error) {
+    await rm(path);
+    throw error;
+  }
+  await syncFolder(dirname(path));
 }
 
 /** Yields the archive once it is complete. Throws at its end if it differs from the one that was produced. */
@@ -61,7 +93,7 @@ export async function* readArchive(data: string, OrderId: string): AsyncGenerato
 export function registerExport(orders: Command): void {
   const command = orders
     .command('export')
-    .description('write the archive, which only the authority can open, to standard output')
+    .description('write an archive that is still on the server to standard output')
     .argument('<order>', 'its id', parseOrderArgument);
   addServerOptions(command).action(async (id: string, { data, json }: ServerOptions) => {
     if (process.stdout.isTTY || json)

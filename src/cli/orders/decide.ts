@@ -1,7 +1,6 @@
-/** The commands that decide on an order. Without `--request`, the server refuses the first two and logs the attempt. */
+/** The commands that delay the notice of an order, and reject one. */
 
 import type { Command } from 'commander';
-import type { ExactInput, OperatorName } from '../../platform/service/operator/api.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { parseOrderArgument } from '../id-arguments.ts';
 import { callOperator } from '../operator-client.ts';
@@ -11,25 +10,6 @@ import type { ServerOptions } from './show.ts';
 
 type Options = ServerOptions & RequestOptions;
 
-async function request<Name extends OperatorName, const Given>(
-  operation: Name,
-  input: ExactInput<Name, Given>,
-  options: Options,
-): Promise<void> {
-  if (!(await writeRequest<Name, Given>(options.data, operation, input, options)))
-    await callOperator<Name, Given>(options.data, operation, input);
-}
-
-export function registerProduce(orders: Command): void {
-  const command = orders
-    .command('produce')
-    .description('ask the custodians to approve an order; lockholm custodians run then writes its archive')
-    .argument('<order>', 'its id', parseOrderArgument);
-  addServerOptions(withRequestOptions(command)).action((OrderId: string, options: Options) =>
-    request('ProduceOrder', { OrderId }, options),
-  );
-}
-
 export function registerDelay(orders: Command): void {
   const command = orders
     .command('delay')
@@ -37,8 +17,12 @@ export function registerDelay(orders: Command): void {
     .argument('<order>', 'its id', parseOrderArgument)
     .requiredOption('--notice-on <date>', 'the new day or time, in UTC');
   addServerOptions(withRequestOptions(command)).action(
-    (OrderId: string, options: Options & { readonly noticeOn: string }) =>
-      request('DelayOrderNotice', { OrderId, NoticeDate: options.noticeOn }, options),
+    async (OrderId: string, options: Options & { readonly noticeOn: string }) => {
+      const input = { OrderId, NoticeDate: options.noticeOn };
+      // Without `--request`, the server refuses the call and logs the attempt.
+      if (!(await writeRequest(options.data, 'DelayOrderNotice', input, options)))
+        await callOperator(options.data, 'DelayOrderNotice', input);
+    },
   );
 }
 

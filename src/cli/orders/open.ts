@@ -1,19 +1,25 @@
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { type Command, InvalidArgumentError } from 'commander';
+import { messageOf } from '../../core/errors.ts';
 import type { OperatorInput } from '../../platform/service/operator/api.ts';
 import { Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { printNotice } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
-import { addServerOptions } from '../program.ts';
-import { type ServerOptions, showOrder } from './show.ts';
+import {
+  checkRequester,
+  type OrderRequestOptions,
+  requestApproval,
+  withOrderRequestOptions,
+} from './request.ts';
+import { showOrder } from './show.ts';
 
 /** The server validates what the user gives for them. */
 type Ciphertexts = NonNullable<OperatorInput<'OpenOrder'>['Ciphertexts']>;
 
 interface Options
-  extends ServerOptions,
+  extends OrderRequestOptions,
     Readonly<Record<'account' | 'authority' | 'law' | 'basis' | 'document' | 'recipient', string>> {
   readonly ciphertext?: Ciphertexts;
   readonly noticeOn?: string;
@@ -22,7 +28,7 @@ interface Options
 export function registerOpen(orders: Command): void {
   const command = orders
     .command('open')
-    .description('record an order; its items are listed and decrypted only after approval')
+    .description('record an order and, with --key, request its approval; this decrypts nothing')
     .argument('[scope...]', 's3://BUCKET/PREFIX, or the ARN of a resource')
     .requiredOption('--account <account>', 'the account whose content is demanded')
     .requiredOption('--authority <name>', 'the court or agency')
@@ -40,7 +46,10 @@ export function registerOpen(orders: Command): void {
       addCiphertext,
     )
     .option('--notice-on <date>', 'keep the order from the tenant until this day or time, in UTC');
-  addServerOptions(command).action(async (Scope: readonly string[], options: Options) => {
+  withOrderRequestOptions(command).action(async (Scope: readonly string[], options: Options) => {
+    const { key, by, request, reason } = options;
+    const requester =
+      (key ?? by ?? request ?? reason) === undefined ? undefined : await checkRequester(options);
     const { OrderId } = await callOperator(options.data, 'OpenOrder', {
       AccountId: options.account,
       Authority: options.authority,
@@ -52,11 +61,16 @@ export function registerOpen(orders: Command): void {
       Ciphertexts: options.ciphertext,
       NoticeDate: options.noticeOn,
     });
-    await showOrder(OrderId, options);
-    printNotice(
-      `\nTo ask for approval: lockholm orders produce ${OrderId} --request FILE --by YOUR-NAME --reason TEXT\n` +
-        `To refuse:           lockholm orders reject ${OrderId} --reason TEXT`,
-    );
+    const choices =
+      `To request approval: lockholm orders request ${OrderId} --key SSH-KEY\n` +
+      `To refuse:           lockholm orders reject ${OrderId} --reason TEXT`;
+    if (requester === undefined) {
+      await showOrder(OrderId, options);
+      return printNotice(`\n${choices}`);
+    }
+    await requestApproval(OrderId, requester, options).catch((error: unknown) => {
+      throw new Failure(`${messageOf(error)}\nThe order is recorded.\n${choices}`, undefined, error);
+    });
   });
 }
 

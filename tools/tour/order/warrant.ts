@@ -8,7 +8,6 @@ import { ApiClient } from '../../../src/cli/api-client.ts';
 import { allPages } from '../../../src/cli/task.ts';
 import { FIRST_ACCOUNT } from '../../../src/core/ids.ts';
 import * as cloudTrail from '../../../src/core/shapes/cloudtrail.ts';
-import { orderArchivePath } from '../../../src/platform/files/data-files.ts';
 import { establishCustodians, signedBy } from '../../../test/support/custodians.ts';
 import { BUCKET } from '../arrangement.ts';
 import { step } from '../screen.ts';
@@ -17,6 +16,8 @@ import type { Tenant } from '../tenant/tenant.ts';
 import { assertSameFile, type TourFile } from '../tour-file.ts';
 import { copyFolder } from './copy-folder.ts';
 import { coverUp } from './cover-up.ts';
+
+const REQUEST = 'request.json';
 
 interface Parts {
   readonly server: Server;
@@ -33,10 +34,13 @@ export async function followWarrant(parts: Parts): Promise<void> {
   await copyFolder(data, earlier);
   const identity = await generateIdentity();
   const id = await openOrder(parts, await identityToRecipient(identity));
-  await approveOrder(parts, id);
+  await approveOrder(parts);
   const decrypter = new Decrypter();
   decrypter.addIdentity(identity);
-  await showArchive(parts, await decrypter.decrypt(await readFile(orderArchivePath(data, id))));
+  await showArchive(
+    parts,
+    await decrypter.decrypt(await readFile(join(parts.folder, `order-${id}.tar.age`))),
+  );
   await showLog(parts);
   await coverUp(parts.server, earlier, join(parts.folder, 'last-check.json'));
 }
@@ -45,27 +49,22 @@ async function openOrder({ server, folder }: Parts, recipient: string): Promise<
   const document = join(folder, 'warrant.txt');
   await writeFile(document, `Hand over the content of the bucket ${BUCKET}.\n`);
   const terms = { account: FIRST_ACCOUNT, authority: 'Example Court', law: 'US', basis: 'a search warrant' };
-  const options = Object.entries({ ...terms, document, recipient, data: server.data });
+  const request = join(folder, REQUEST);
+  const options = Object.entries({ ...terms, document, recipient, by: 'ana', request, data: server.data });
   const flags = options.flatMap(([name, value]) => [`--${name}`, value]);
   const { OrderId } = JSON.parse(await lockholm('orders', 'open', `s3://${BUCKET}`, '--json', ...flags));
   return OrderId;
 }
 
-async function approveOrder({ server: { data }, folder }: Parts, id: string): Promise<void> {
-  const produce = ['orders', 'produce', id, '--data', data];
-  await assert.rejects(lockholm(...produce), /cannot do this alone/);
-  const request = await lockholm(
-    ...produce,
-    '--request',
-    '-',
-    '--by',
-    'ana',
-    '--reason',
-    'The warrant is valid.',
-  );
-  const path = join(folder, 'request.json');
-  await writeFile(path, JSON.stringify(signedBy(JSON.parse(request), 'ana', 'ben', 'dee')));
-  await lockholm('custodians', 'run', path, '--data', data);
+async function approveOrder({ server: { data }, folder }: Parts): Promise<void> {
+  const path = join(folder, REQUEST);
+  const request = JSON.parse(await readFile(path, 'utf8'));
+  const runAs = async (...names: readonly string[]) => {
+    await writeFile(path, JSON.stringify(signedBy(request, ...names)));
+    await lockholm('custodians', 'run', path, '--data', data);
+  };
+  await assert.rejects(runAs('ana'), /Too few approvals/);
+  await runAs('ana', 'ben', 'dee');
   step('one custodian tries alone and is refused; with a second one and counsel, the server complies');
 }
 

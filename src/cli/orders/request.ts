@@ -1,0 +1,92 @@
+/** Writes the request for an order's approval, with the requester's own signature if a key is given. */
+
+import { constants, existsSync } from 'node:fs';
+import { access } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import type { Command } from 'commander';
+import { parseSshKey } from '../../core/ssh-signature.ts';
+import { createFile, readText } from '../custodians/files.ts';
+import { draftRequest, type RequestOptions, showFile } from '../custodians/request.ts';
+import { fetchCustodians } from '../custodians/show.ts';
+import { signFile } from '../custodians/sign.ts';
+import { EXIT_USAGE, Failure } from '../failure.ts';
+import { parseOrderArgument } from '../id-arguments.ts';
+import { printJson, printNotice, quoteForShell } from '../output.ts';
+import { parsePath } from '../path-argument.ts';
+import { addServerOptions } from '../program.ts';
+import type { ServerOptions } from './show.ts';
+
+export interface OrderRequestOptions extends ServerOptions, RequestOptions {
+  readonly key?: string;
+  readonly yes?: boolean;
+}
+
+/** Adds the options of `OrderRequestOptions`. */
+export const withOrderRequestOptions = (command: Command): Command =>
+  addServerOptions(
+    command
+      .option('--key <file>', 'request approval, and sign with this SSH key', parsePath)
+      .option('--by <name>', 'your name in the rules, to request approval and sign elsewhere')
+      .option('--request <file>', 'the file to write, or - for stdout (default: order-ID.json)', parsePath)
+      .option('--reason <text>', 'what you checked; approvers, reviewers and the tenant read it')
+      .option('--yes', 'sign without asking'),
+  );
+
+/** Returns the requester's name. It checks the options first, so that a mistake in them leaves no order behind. */
+export async function checkRequester({ data, key, by, request, yes }: OrderRequestOptions): Promise<string> {
+  if ((key ?? by) === undefined) throw new Failure('A request needs --key or --by.', EXIT_USAGE);
+  if (request !== '-') {
+    if (request && existsSync(request)) throw new Failure(`${request} exists. Name a new file.`);
+    await access(dirname(request ?? '.'), constants.W_OK);
+  }
+  if (key !== undefined) await access(key, constants.R_OK);
+  if (key !== undefined && !yes && !process.stdin.isTTY)
+    throw new Failure('To sign without a terminal, add --yes.', EXIT_USAGE);
+  const people = (await fetchCustodians(data))?.rules.people;
+  if (people === undefined)
+    throw new Failure(
+      'This server discloses nothing: orders need custodians. See docs/operate/legal-orders.md.',
+    );
+  const own = key === undefined ? undefined : await readPublicKey(key);
+  if ((own ?? by) === undefined)
+    throw new Failure(`${key} has no .pub file with an Ed25519 key. Add --by YOUR-NAME.`, EXIT_USAGE);
+  const requester = people.find(({ name, sshKey }) => name === (by ?? name) && sshKey === (own ?? sshKey));
+  if (requester !== undefined) return requester.name;
+  const names = people.map(({ name }) => name).join(', ');
+  throw new Failure(`--key and --by must belong to one person in the rules: ${names}.`, EXIT_USAGE);
+}
+
+async function readPublicKey(key: string): Promise<string | undefined> {
+  const path = key.endsWith('.pub') ? key : `${key}.pub`;
+  return existsSync(path) ? parseSshKey(await readText(path))?.text : undefined;
+}
+
+/** Writes the request for an open order, and prints what the approvers run. */
+export async function requestApproval(
+  OrderId: string,
+  by: string,
+  options: OrderRequestOptions,
+): Promise<void> {
+  const { data, json, key, yes, request = `order-${OrderId}.json` } = options;
+  const reason = options.reason || `Legal order ${OrderId} was served.`;
+  const { file, needs } = await draftRequest(data, 'ProduceOrder', { OrderId }, { by, reason });
+  if (key === undefined) showFile(file);
+  await createFile(request, key === undefined ? file : await signFile(file, key, yes));
+  if (json && request !== '-') printJson({ OrderId, ActionId: file.statement.id, Request: request });
+  const name = request === '-' ? 'FILE' : quoteForShell(request);
+  printNotice(
+    `Order ${OrderId} needs ${key === undefined ? 'your signature, and ' : ''}the approval of ${needs}.\n` +
+      `Each signs with: lockholm custodians approve ${name} --key SSH-KEY\n` +
+      'The last one adds --run, which writes the archive.',
+  );
+}
+
+export function registerRequest(orders: Command): void {
+  const command = orders
+    .command('request')
+    .description('request approval for an order that was only recorded, or whose request has expired')
+    .argument('<order>', 'its id', parseOrderArgument);
+  withOrderRequestOptions(command).action(async (id: string, options: OrderRequestOptions) =>
+    requestApproval(id, await checkRequester(options), options),
+  );
+}
