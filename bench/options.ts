@@ -63,7 +63,8 @@ export const usage = (choices: Choices): string => `npm run bench -- [options]
 
 Compares Lockholm with its alternatives, which take turns on this machine. The groups are:
 
-  kms        Encrypt, Decrypt, GenerateDataKey beside a bare node:http answer, moto's server and local-kms
+  kms        Encrypt, Decrypt, GenerateDataKey beside a bare node:http answer, moto's server and local-kms; Encrypt
+             also beside Vault's transit engine, if the program vault or bao is on the PATH (conda-forge: vault)
   key-pairs  Sign, Verify, GenerateMac and GenerateDataKeyPair beside the same, by key spec
   slow-calls Encrypt with and without concurrent RSA key pair generation
   key-store  Encrypt, Decrypt, GenerateDataKey through a custom key store of two HSMs, beside the default store
@@ -88,7 +89,7 @@ Compares Lockholm with its alternatives, which take turns on this machine. The g
 
   --seconds N        measured seconds of each turn, after half a second of warm-up (default 3, at most 60)
   --rounds N         turns of each contender; medians are shown (default 3, at most 20)
-  --connections N,N  connections, each with one request in flight (default 16,64; at most 512); large objects take one
+  --connections N,N  connections, each with one request in flight (default 1,16,64; at most 512); large objects take one
   --operations A,B   of ${operationNames.join(', ')} (default all)
   --sizes A,B        of ${sizeNames.join(', ')}: 64 B and 16 KiB for hsm, 4 KiB, 1 MiB, 256 MiB and 1 GiB for s3 (default all)
   --only A,B         groups, or contenders of them (default all; what they are compared with is always measured):
@@ -132,7 +133,7 @@ const parse = (args: readonly string[]) => {
       options: {
         seconds: { type: 'string', default: '3' },
         rounds: { type: 'string', default: '3' },
-        connections: { type: 'string', default: '16,64' },
+        connections: { type: 'string', default: '1,16,64' },
         operations: { type: 'string', default: operationNames.join(',') },
         sizes: { type: 'string', default: sizeNames.join(',') },
         only: { type: 'string' },

@@ -6,7 +6,7 @@ export const kmsOperations = ['Encrypt', 'Decrypt', 'GenerateDataKey'] as const;
 export type KmsOperation = (typeof kmsOperations)[number];
 
 const REQUESTS = 64;
-const PLAINTEXT_BYTES = 64;
+export const PLAINTEXT_BYTES = 64;
 const EncryptionContext = { purpose: 'bench' };
 
 export type Workload = Readonly<Record<KmsOperation, readonly Input[]>>;
@@ -20,7 +20,7 @@ const workloadOf = (KeyId: string, ciphertexts: readonly string[], encrypts: rea
   GenerateDataKey: times(() => ({ KeyId, KeySpec: 'AES_256', EncryptionContext })),
 });
 
-const encryptsWith = (KeyId: string) =>
+export const encryptsWith = (KeyId: string) =>
   times(() => ({ KeyId, Plaintext: base64(PLAINTEXT_BYTES), EncryptionContext }));
 
 /** Returns dummy requests of realistic size for the bare server, which ignores their content. */

@@ -20,7 +20,7 @@ export interface Contender {
   command(port: number, folder: string, checkout: string): Command;
   /** A path that responds with a status below 500 once the server is ready. */
   readonly readyPath: string;
-  /** Returns the credentials to sign with. Undefined for a server that ignores the content of requests. */
+  /** Returns the credentials to sign with. Undefined for a server that does not speak the APIs of AWS. */
   readonly credentials: ((folder: string) => Credentials) | undefined;
 }
 
