@@ -6,7 +6,7 @@ import type { Archive } from './repository/archive.ts';
 import { checkArchive, openArchive, readRecords } from './repository/archive.ts';
 import { readCopy } from './repository/copies.ts';
 import type { Point } from './repository/point.ts';
-import { staleClusterText } from './repository/point.ts';
+import { ABANDONED_MS, staleClusterText } from './repository/point.ts';
 import type { Repository } from './repository/repository.ts';
 import {
   copyName,
@@ -21,9 +21,6 @@ import {
   snapshotName,
 } from './repository/repository.ts';
 import { verifyChanges } from './volumes/verify.ts';
-
-/** A running server writes a point every minute. After this time, pending content is no longer expected. */
-export const ABANDONED_MS = 120_000;
 
 export interface Verified {
   readonly points: number;

@@ -14,7 +14,7 @@ import { callUnchecked } from '../../src/cli/operator-client.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
 import { anyCaller, element, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
-import { establishCustodians } from '../support/custodians.ts';
+import { establishCustodians, runApproved } from '../support/custodians.ts';
 import { NbdClient } from '../support/nbd-client.ts';
 import { sql, startPostgres } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
@@ -241,20 +241,18 @@ test('after a restore in place, volumes have their present content, and a new re
   };
   await assertPresent();
   await operator('PruneBackup');
+
+  // A drill and a single server read the volumes without the host, although the custodians have approved one.
+  await establishCustodians(server.data);
+  const settings = ['--data', server.data, '--seal', path('seal'), '--backup', path('second-repo')];
+  const env = { LOCKHOLM_STORE: 'postgres://lockholm@127.0.0.1:1/unreachable' };
+  const drill = await lockholm(['backup', 'drill', ...settings], { env });
+  assert.match(drill.stdout, /volumes: 1\n +content: 5\d\.\d MiB.*passed/s, drill.stdout + drill.stderr);
   await server.stop();
 
   const last = await lockholm(['backup', 'restore', path('second-repo'), '--data', path('last')]);
   assert.equal(last.code, 0, last.stderr);
   server = await start('last', '--backup', path('second-repo'));
-  await operator('PromoteServer', { UpToDate: true });
+  await runApproved(server.data, 'PromoteServer', { UpToDate: true });
   await assertPresent();
-});
-
-test('a drill beside a node decrypts its volumes without the host that custodians approved', async () => {
-  await establishCustodians(server.data);
-  const settings = ['--data', server.data, '--seal', path('seal'), '--backup', path('second-repo')];
-  const env = { LOCKHOLM_STORE: 'postgres://lockholm@127.0.0.1:1/lockholm' };
-  const { code, stdout, stderr } = await lockholm(['backup', 'drill', ...settings], { env });
-  assert.equal(code, 0, stdout + stderr);
-  assert.match(stdout, /volumes: 1\n +content: 5\d\.\d MiB/);
 });

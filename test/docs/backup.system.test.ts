@@ -14,6 +14,7 @@ test('set-up, drill, disaster, move and going back in time work, and keep the ce
   const page = shellBlocks('docs/operate/backup.md')
     .join('WHEN=$(date -u +%FT%TZ)\n')
     .replaceAll('/mnt', cwd)
+    .replace(/^lockholm backup restore .* new$/m, 'stop\n$&')
     .replace('account resume', '$& --yes')
     .replace(/^lockholm admin wait --data new$/m, '$&\nlockholm status --data new')
     .replace(/^lockholm (serve .*) &$/gm, '$1');

@@ -59,6 +59,9 @@ export interface Point {
   readonly isFinal?: true;
 }
 
+/** A running server writes a point every minute. After this time, pending content is no longer expected. */
+export const ABANDONED_MS = 120_000;
+
 /** Completes a summary. A point that lacks anything is not final. */
 export function withPending({ isFinal, ...point }: Point, pending: ReadonlySet<string>): Point {
   const isComplete = pending.size === 0 && point.staleClusters.length === 0;

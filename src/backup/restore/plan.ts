@@ -7,7 +7,7 @@ import type { Archive, ArchiveProof } from '../repository/archive.ts';
 import { checkArchive, isOutline, openArchive, openPoint, readRecords } from '../repository/archive.ts';
 import { readCopy } from '../repository/copies.ts';
 import type { ContentSummary, Point } from '../repository/point.ts';
-import { needsOtherSeal } from '../repository/point.ts';
+import { ABANDONED_MS, needsOtherSeal } from '../repository/point.ts';
 import type { Repository } from '../repository/repository.ts';
 import {
   copyName,
@@ -19,7 +19,6 @@ import {
   readIdentity,
   snapshotName,
 } from '../repository/repository.ts';
-import { ABANDONED_MS } from '../verify.ts';
 
 const POLL_MS = 500;
 
