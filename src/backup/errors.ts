@@ -43,21 +43,30 @@ export const collectDamage =
 export const changedPoints = (): BackupError =>
   new BackupError('unavailable', 'another process has changed its points');
 
-/** Another server has taken over the repository, so this one may lack revocations. A single server stores a hold. */
-export class ReplacedError extends BackupError {
-  constructor(message: string) {
+/**
+ * The repository has a point that this server lacks, so it may lack revocations. `isProven` is false if a wrong `--backup`
+ * or a forged point would look the same. A single server then stores a hold only if it has custodians, who must decide.
+ */
+export class OutdatedError extends BackupError {
+  readonly isProven: boolean;
+  constructor(message: string, isProven: boolean) {
     super('behind', message);
+    this.isProven = isProven;
+  }
+}
+
+/** Another server has taken over the repository. */
+export class ReplacedError extends OutdatedError {
+  constructor(message: string) {
+    super(message, true);
   }
 }
 
 /** The repository has later points of this very server, so its data was put back, or is a copy. */
-export class RolledBackError extends BackupError {
+export class RolledBackError extends OutdatedError {
   readonly newestPoint: Readonly<{ hash: string; number: number }>;
-  /** False if the server has no record of that repository. It may then be that of a copy, so no hold is stored. */
-  readonly isOwnRepository: boolean;
-  constructor(message: string, newestPoint: RolledBackError['newestPoint'], isOwnRepository: boolean) {
-    super('behind', message);
-    this.isOwnRepository = isOwnRepository;
+  constructor(message: string, newestPoint: RolledBackError['newestPoint'], isProven: boolean) {
+    super(message, isProven);
     this.newestPoint = newestPoint;
   }
 }

@@ -34,6 +34,8 @@ export interface BackupRecord {
   readonly seal?: number;
   /** The last timeline that has written to the repository, and its first point. It is absent until a restored server writes. */
   readonly timeline?: Readonly<{ id: string; from: number }>;
+  /** Set if the server has written to another repository since. */
+  readonly isLeft?: true;
   /** Names the store, if it is or was in a bucket. Its provider may keep whatever it was ever sent. */
   readonly provider?: string;
   readonly deleted?: Deletion;
@@ -112,6 +114,13 @@ export const updateBackup = (
     if (!stored || canonicalJson(value) !== canonicalJson(stored.value))
       await rows.commit(backupTable.upsert(id, stored, value));
   });
+
+/** Records that the server writes to no repository but the one with the id `current`. */
+export async function leaveOtherRepositories(rows: Rows, current: string): Promise<void> {
+  for (const { id, value } of await listBackups(rows))
+    if (value.kind === 'repository' && id !== current)
+      await updateBackup(rows, id, (known = value) => ({ ...known, isLeft: true }));
+}
 
 /** Returns the record of a backup in any status, or undefined if the id is unknown. */
 export const getBackup = (rows: Rows, id: string): Promise<Stored<BackupRecord> | undefined> =>

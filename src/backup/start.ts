@@ -25,7 +25,7 @@ import { backupBucket } from '../settings/backup.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { StartContext } from '../settings/start-context.ts';
 import type { VolumeClient } from '../volume-host/client.ts';
-import { BackupError, ReplacedError, RolledBackError } from './errors.ts';
+import { BackupError, OutdatedError, ReplacedError } from './errors.ts';
 import type { NodeCommits } from './nodes/node-commits.ts';
 import { PROGRESS_ROW, progressTable } from './nodes/records.ts';
 import { SharedBackup } from './nodes/shared-backup.ts';
@@ -158,8 +158,8 @@ export async function bindBackup(front: BackupStart) {
     },
     behind(error: BackupError) {
       refusal = error;
-      const isLasting =
-        error instanceof RolledBackError ? error.isOwnRepository : error instanceof ReplacedError;
+      const hasCustodians = domain.inForce.rulesSerial > 0;
+      const isLasting = error instanceof OutdatedError && (error.isProven || hasCustodians);
       if (!source.isNode && isLasting) hold(error);
       // The supervisor restarts the front, which is then held, or refuses to start.
       if (isStarted) process.exit(1);

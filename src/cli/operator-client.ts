@@ -65,13 +65,25 @@ export const sealedHint = (data: string): Promise<string> =>
       error instanceof OperatorFailure && error.hold ? `\nIn ${data}: ${error.message}` : '',
   );
 
-/** Returns why the server on `data` is not ready, if it gives a reason. Unlike a call, this needs no database. Never rejects. */
-export const unreadyReason = (data: string): Promise<string | undefined> =>
+/** The answer of a server that is not ready. A held one gives `hold` instead of `reason`. */
+interface Unready {
+  readonly reason?: string;
+  readonly hold?: Hold;
+}
+
+/** Returns why the server on `data` is not ready, if it answers so. Unlike a call, this needs no database. Never rejects. */
+const askHealth = (data: string): Promise<Unready | undefined> =>
   post(data, { method: 'GET', path: '/healthz', body: '', silentMs: 2000, signal: undefined })
-    .then(({ status, body }) =>
-      status === 503 ? (JSON.parse(body) as { reason?: string }).reason : undefined,
-    )
+    .then(({ status, body }) => (status === 503 ? (JSON.parse(body) as Unready) : undefined))
     .catch(() => undefined);
+
+/** Returns why the server on `data` is not ready, if it gives a reason. Never rejects. */
+export const unreadyReason = async (data: string): Promise<string | undefined> =>
+  (await askHealth(data))?.reason;
+
+/** Whether a held server runs on `data`. Never rejects. */
+export const reportsHold = async (data: string): Promise<boolean> =>
+  (await askHealth(data))?.hold !== undefined;
 
 /** A call that the server refused. */
 export class OperatorFailure extends Failure {

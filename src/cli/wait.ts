@@ -1,5 +1,6 @@
 import { get as httpGet, type IncomingMessage } from 'node:http';
 import { get as httpsGet } from 'node:https';
+import { resolve as resolvePath } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { type Command, Option } from 'commander';
 import { messageOf } from '../core/errors.ts';
@@ -7,7 +8,7 @@ import { retry } from '../core/retry.ts';
 import { addressText } from '../hsm/client/address.ts';
 import { addProfileOptions, findServer, type ProfileOptions, selectProfile } from './api-profile.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
-import { callOperator, OperatorFailure, sealedHint, unreadyReason } from './operator-client.ts';
+import { callOperator, OperatorFailure, reportsHold, sealedHint, unreadyReason } from './operator-client.ts';
 import { printJson } from './output.ts';
 import { addServerOptions, type Flags, givenFlags } from './program.ts';
 
@@ -56,10 +57,14 @@ async function untilReady(options: Options, configured: string, hasData: boolean
   const hasProfile = Boolean(options.profile || env.AWS_PROFILE || env.AWS_CONFIG_FILE);
   // A restored folder has no `config`, and the settings and the environment still point at the old server.
   const usesSocket = hasData && !options.endpointUrl && !options.profile;
+  const hasOwnConfig = resolvePath(env.AWS_CONFIG_FILE ?? '') === resolvePath(options.data, 'config');
+  const isForFolder = !given && (!hasProfile || hasOwnConfig);
   let endpoint = usesSocket ? options.data : given || configured;
   const deadline = performance.now() + seconds * 1000;
   const attempt = async () => {
-    if (usesSocket) return await requireReady(options.data, deadline - performance.now());
+    // A held server's port is closed, so only its socket shows the hold.
+    if (usesSocket || (isForFolder && (await reportsHold(options.data))))
+      return await requireReady(options.data, deadline - performance.now());
     const { url, ca } = await findServer(options, env, hasProfile ? await selectProfile(options, env) : {});
     endpoint = url || configured;
     await requireHealthy(new URL('/healthz', endpoint), ca, deadline - performance.now());

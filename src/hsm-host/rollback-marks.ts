@@ -4,10 +4,10 @@
  */
 import { mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { isDiskFull } from '../core/outage.ts';
 import { TaskQueue } from '../core/task-queue.ts';
 import type { RollbackMark } from '../hsm/client/host-link.ts';
 import { diskFull } from '../hsm/protocol/errors.ts';
-import { isDiskFull } from '../platform/files/disk-space.ts';
 import { replaceFileDurably, syncFolder } from '../platform/files/durable-file.ts';
 import { hsmMarksPath } from './files.ts';
 

@@ -4,6 +4,7 @@ import { BackupError, RolledBackError } from '../backup/errors.ts';
 import { EarlierFormError } from '../core/earlier-form.ts';
 import { ServiceError } from '../core/errors.ts';
 import { JsonLog } from '../core/log.ts';
+import { isDiskFull } from '../core/outage.ts';
 import { EngineError } from '../engine/protocol/messages.ts';
 import { InitError } from '../operator/init/error.ts';
 import { JournalError } from '../platform/audit/contract.ts';
@@ -11,7 +12,7 @@ import { BucketError } from '../platform/bucket/errors.ts';
 import { DATABASE_WAIT_MS, StoreError } from '../platform/database/contract.ts';
 import { RowError } from '../platform/database/rows-contract.ts';
 import { DataFolderError } from '../platform/files/data-folder.ts';
-import { diskFull, isDiskFull } from '../platform/files/disk-space.ts';
+import { diskFull, releaseStartReserve } from '../platform/files/disk-space.ts';
 import { TlsError } from '../platform/files/trust/material.ts';
 import { SealClient } from '../seal/client.ts';
 import { DomainError } from '../seal/domain-keys/errors.ts';
@@ -99,6 +100,7 @@ async function drain(isStop: boolean): Promise<void> {
 
 const wasReady = supervisor.wasReady();
 try {
+  releaseStartReserve(settings.data);
   if (settings.store !== null) await waitForDatabase(settings.store, settings, wasReady, log);
   front = await Front.start(
     live,

@@ -6,6 +6,9 @@ import { NotAllowed } from './problems.ts';
 import { row, type SettingRow } from './row.ts';
 import type { Settings } from './values.ts';
 
+/** The default of `objects-grace-days`. */
+export const DEFAULT_GRACE_DAYS = 30;
+
 export const objectRows: readonly SettingRow[] = [
   row('objects', {
     takes: '<url>',
@@ -57,7 +60,7 @@ export const objectRows: readonly SettingRow[] = [
   row('objectsGraceDays', {
     takes: '<days>',
     description: 'how long deleted content stays in the bucket of --objects',
-    default: '30',
+    default: String(DEFAULT_GRACE_DAYS),
     parse: integer(1, 3_650),
     needsApproval: true,
     isShared: false,

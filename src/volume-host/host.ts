@@ -1,8 +1,8 @@
 /** The volume host: the store, the attachments and the NBD server, behind any number of connections with fronts. */
 
 import type { Socket } from 'node:net';
+import { isDiskFull } from '../core/outage.ts';
 import { lockDataFolder } from '../platform/database/data-lock.ts';
-import { isDiskFull } from '../platform/files/disk-space.ts';
 import { readFileIfExists } from '../platform/files/durable-file.ts';
 import { Link, type Route, type Routes, routesOf } from '../wire/link.ts';
 import { errorOrigin, type Log } from '../wire/process-log.ts';

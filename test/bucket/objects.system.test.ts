@@ -19,6 +19,7 @@ import { element, succeeded } from '../support/any-service.ts';
 import { bucketFlags, searchBucket, startSeaweedFs } from '../support/buckets.ts';
 import { waitFor } from '../support/cloudhsm.ts';
 import { lockholm } from '../support/command-line.ts';
+import { establishCustodians, runFile, signedBy } from '../support/custodians.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../support/documents.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';
 import { startFaultyProxy, usualFaults } from '../support/faulty-proxy.ts';
@@ -46,7 +47,7 @@ const flagsOf = (settings: BucketSettings) => [
 ];
 const flags = flagsOf({ ...bucket, endpoint: proxy.endpoint });
 await lockholm(['backup', 'init', repository]);
-const start = () => startServer({ data, args: [...flags, '--backup', repository] });
+const start = (...more: string[]) => startServer({ data, args: [...flags, '--backup', repository, ...more] });
 let server = await start();
 after(async () => {
   await server.stop();
@@ -194,6 +195,9 @@ test('the custody report has the provider as a party that cannot read', async ()
 });
 
 test('during an outage S3 answers 503, monitoring shows it, and keys are created and backed up', async () => {
+  // The stop below waits this long for the bucket, because the backup lacks an object.
+  await server.stop();
+  server = await start('--backup-stop-timeout', '2');
   // The backup now has to read an object, and cannot.
   proxy.choose = ({ method }) => (method === 'GET' ? 'fail' : undefined);
   await put('/before-outage', bodyOf(100));
@@ -291,6 +295,22 @@ test('changed, swapped and missing content is refused, and named by the check', 
     Problems.map((problem: { Object: string }) => problem.Object),
     names.map((name) => `confidential/${name}`),
   );
+});
+
+test('with custodians, a disputed bucket is claimed only with their approval', async () => {
+  await establishCustodians(data);
+  await server.stop();
+  const marker = (await readMarker(upstream)) ?? assert.fail('no marker');
+  await upstream.put(MARKER_KEY, encodeMarker({ ...marker, lease: 'disputed' }));
+  server = await start();
+  await waitFor('the dispute', async () => (await status()).includes('ObjectBucketDisputed'));
+  const claim = (...more: string[]) => lockholm(['recover', '--claim-bucket', '--data', data, ...more]);
+  assert.match((await claim('--yes')).stderr, /alone/);
+  const { stdout } = await claim('--request', '-', '--by', 'ana', '--reason', 'the copy is erased');
+  assert.equal((await readMarker(upstream))?.lease, 'disputed');
+  await runFile(data, await signedBy(JSON.parse(stdout), 'ana', 'ben'));
+  assert.notEqual((await readMarker(upstream))?.lease, 'disputed');
+  await waitFor('the end of the dispute', async () => !(await status()).includes('ObjectBucketDisputed'));
 });
 
 test('the page moves objects to a folder and back, and those of packs survive a backup of the bucket', async () => {

@@ -5,17 +5,16 @@ import { runOnSmallDisk } from './small-disk.ts';
 
 await requirePrograms('unshare');
 
-test('on a full disk, calls fail, the health check explains why, and freeing space recovers without loss', async (t) => {
+test('on a full disk, calls fail, the health check explains why, a start works, and freeing space recovers without loss', async (t) => {
   const outcome = runOnSmallDisk(t, 'full-disk.ts');
   if (outcome === undefined) return;
-  const { start, statuses, before, toldWhileFull, withLittleRoom, diskProblem, ...seen } = outcome;
+  const { statuses, before, toldWhileFull, withLittleRoom, diskProblem, ...seen } = outcome;
   assert.match(
     toldWhileFull,
     /^The journal cannot be written: no space .*Free some disk space\. Until then all commands/,
   );
   assert.equal(before, 10);
   assert.deepEqual(Object.keys(statuses), ['500']);
-  assert.match(start, /the disk under .*data is full: free at least 8 MiB/);
   assert.match(withLittleRoom.join(' '), /^503 the disk under the (?:database|journal) is full$/);
   assert.match(diskProblem, /^the disk under the (?:database|journal) is full$/);
   assert.deepEqual(seen, {

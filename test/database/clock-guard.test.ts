@@ -70,9 +70,17 @@ describe('the last known time in the store', () => {
     assert.deepEqual([await isLockedOn(4, 0, 3), await isLockedOn(4, 2, 3)], [true, false]);
     assert.deepEqual([await isLockedOn(5, 0, 3), await isLockedOn(5, 0, 4)], [false, true]);
     await trustedAfter(11, 12, 13, 14, 15, 16, 17);
-    assert.equal(await guard().unconfirmedMs(), 7 * DAY_MS);
+    assert.equal(await guard().unconfirmedMs(), 8 * DAY_MS);
+    assert.deepEqual([await isLockedOn(17, 0, 9), await isLockedOn(17, 0, 10)], [false, true]);
+    assert.deepEqual([await isLockedOn(17, 5, 11), await isLockedOn(17, 5, 12)], [false, true]);
     await guard().acknowledgeClock(at(17));
     assert.equal(await isLockedOn(17, 0, 17), false);
+  });
+
+  it('forgets none of very many jumps', async () => {
+    await trustedAfter(0);
+    for (let day = 0; day < 280; day += 4) await trustedAfter(day + 2, day + 3, day + 4);
+    assert.equal(await guard().trustedTime(START + 280 * DAY_MS, START), START + 140 * DAY_MS);
   });
 
   it('treats a hand-over like time in which the server was off, although the clock was read', async () => {

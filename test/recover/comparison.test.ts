@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { mkdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { test } from 'node:test';
-import { ReplacedError } from '../../src/backup/errors.ts';
+import { BackupError, OutdatedError, ReplacedError } from '../../src/backup/errors.ts';
+import { getBackup, leaveOtherRepositories, updateBackup } from '../../src/backup/record.ts';
 import { refuseCopiedFolder } from '../../src/backup/recover/copied-folder.ts';
 import { writeCopy } from '../../src/backup/repository/copies.ts';
 import { guardRemovals } from '../../src/backup/repository/removals.ts';
@@ -11,7 +12,8 @@ import { ContinuousBackup, type ContinuousParts } from '../../src/backup/write/c
 import { PointWriter } from '../../src/backup/write/point-writer.ts';
 import { openSession, readOwnHead } from '../../src/backup/write/session.ts';
 import { DAY_MS } from '../../src/core/clock.ts';
-import { nodePath, storePath } from '../../src/platform/files/data-files.ts';
+import { knownBackups } from '../../src/operator/custody/machine.ts';
+import { nodePath, replacedPath, storePath } from '../../src/platform/files/data-files.ts';
 import { ClockGuard } from '../../src/platform/jobs/clock-guard.ts';
 import { JobRunner, schedule } from '../../src/platform/jobs/job-runner.ts';
 import { setUp } from '../backup/fixture.ts';
@@ -125,12 +127,12 @@ test('a server that is behind a repository takes it for its own only if it has w
     ...parts,
     source: { ...parts.source, store: { ...source.store, position: async () => '0' } },
   };
-  await assert.rejects(readOwnHead(folder, behind), { isOwnRepository: false });
+  await assert.rejects(readOwnHead(folder, behind), { isProven: false });
   const { writer } = await openSession(parts, pruner.repository, ignore);
   await change();
   await writer.write(false);
   await writer.copied();
-  await assert.rejects(readOwnHead(folder, behind), { isOwnRepository: true });
+  await assert.rejects(readOwnHead(folder, behind), { isProven: true });
 });
 
 test('a restored server is replaced by its successor, but not by a point from before its own or from elsewhere', async (t) => {
@@ -161,4 +163,72 @@ test('a restored server is replaced by its successor, but not by a point from be
 
   for (const number of [2, 3]) await folder.remove(pointName(number));
   await assert.rejects(readOwnHead(folder, parts), /check that --backup/);
+});
+
+const earlier = {
+  id: 'earlier',
+  kind: 'repository',
+  path: '/earlier',
+  status: 'Complete',
+  created: 1,
+} as const;
+
+test('a drill that was promoted on a former repository causes no hold', async (t) => {
+  const { source, rows, folder, file, open, change } = await setUp(t);
+  const { repository } = (await open()).pruner;
+  const parts = {
+    source: { ...source, rows },
+    path: file('.'),
+    days: () => 7,
+    guard: { check: async () => undefined },
+    continues: ignore,
+  };
+  await updateBackup(rows, earlier.id, () => earlier);
+  const { id, writer } = await openSession(parts, repository, ignore);
+  await writer.write(false);
+  await writer.copied();
+  assert.equal((await getBackup(rows, earlier.id))?.value.isLeft, true);
+
+  const drill = new PointWriter({
+    ...{ source: { ...source, timeline: () => 'drill' }, repository, id, head: writer.head },
+    ...{ isLone: false, announce: async () => undefined, failed: ignore },
+  });
+  await change();
+  await drill.write(false);
+  await drill.copied();
+  await assert.rejects(readOwnHead(folder, parts), ReplacedError);
+  await leaveOtherRepositories(rows, 'next');
+  await assert.rejects(
+    readOwnHead(folder, parts),
+    (error) => error instanceof BackupError && error.code === 'behind' && !(error instanceof OutdatedError),
+  );
+});
+
+test('a point that cannot be authenticated during a rotation of the seal is for the custodians to judge', async (t) => {
+  const { source, rows, folder, file, open } = await setUp(t);
+  const parts = {
+    source: { ...source, rows },
+    path: file('.'),
+    days: () => 7,
+    guard: { check: async () => undefined },
+    continues: ignore,
+  };
+  const { writer } = await openSession(parts, (await open()).pruner.repository, ignore);
+  await writer.write(false);
+  await writer.copied();
+  const domain = { inForce: { ...source.domain.inForce, sealGeneration: 2 } };
+  const store = { ...source.store, position: async () => '-1' };
+  await assert.rejects(readOwnHead(folder, { ...parts, source: { ...parts.source, domain, store } }), {
+    message: /cannot be authenticated/,
+    isProven: false,
+  });
+});
+
+test('replaced data counts as having the HSMs of clusters that have no row', async (t) => {
+  const { source, rows } = await setUp(t);
+  const hsmImages = { 'cluster-attended': false, 'cluster-unattended': true };
+  await updateBackup(rows, earlier.id, () => ({ ...earlier, holds: { domainKeys: [1], hsmImages } }));
+  await mkdir(replacedPath(source.data));
+  const backups = await knownBackups(rows, source.data);
+  assert.deepEqual(backups.find(({ id }) => id === 'replaced')?.hsmImages, hsmImages);
 });

@@ -1,4 +1,4 @@
-/** A single server whose whole disk was put back, as by the snapshot of a virtual machine. */
+/** A single server whose whole disk was put back, as by the snapshot of a virtual machine, or whose copy has run elsewhere. */
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { cp } from 'node:fs/promises';
@@ -12,6 +12,7 @@ import { callOperator, callUnchecked } from '../../src/cli/operator-client.ts';
 import { Client } from '../../tools/cluster/client.ts';
 import { filesIn } from '../backup/site.ts';
 import { lockholm } from '../support/command-line.ts';
+import { establishCustodians } from '../support/custodians.ts';
 import { createRootKey } from '../support/nodes.ts';
 import { startProcess } from '../support/server.ts';
 import { startHeld } from './held.ts';
@@ -62,6 +63,9 @@ test('it is held, and one command rolls it forward', async () => {
   // This start finds the stored hold.
   const held = started.adopt(await startHeld(data, args), (open) => open.stop());
   assert.deepEqual(await filesIn(repository), files);
+  const waited = await lockholm(['admin', 'wait'], { cwd: folder });
+  assert.match(waited.stderr, /is held/);
+  assert.doesNotMatch(waited.stderr, /not ready after/);
   const { code, stdout, stderr } = await lockholm(['recover', '--yes', '--data', data]);
   assert.equal(code, 0, stderr);
   assert.match(stdout, /behind its backup repository/);
@@ -110,6 +114,68 @@ test('if it has made changes of its own meanwhile, the accounts stay suspended',
   const { stdout, stderr } = await lockholm(['recover', '--yes', '--data', data]);
   assert.match(stderr, /LOST: 1 changes to keys or rights.*needs a new repository/s);
   assert.match(stdout, /later changes are lost/);
+});
+
+test('after a copy has run on another machine, one command returns the original with the work of both', async () => {
+  await using started = new AsyncDisposableStack();
+  const [original, copy, off, repository] = [
+    join(folder, 'original'),
+    join(folder, 'copy'),
+    join(folder, 'off'),
+    join(folder, 'shared-repository'),
+  ];
+  const args = ['--backup', repository];
+  await initRepository(repository, 'shared');
+  const start = async (data: string) =>
+    started.adopt(await startProcess({ data, args }), async (open) => void (await open.stop()));
+  const first = await start(original);
+  const [ledger, credentials] = [new Ledger(), await createRootKey(original)];
+  async function work(endpoint: string, Bucket: string): Promise<void> {
+    const { kms, s3 } = new Client(endpoint, credentials, 1);
+    await ledger.round(kms);
+    await s3.createBucket({ Bucket });
+    await s3.putObject({ Bucket, Key: 'file', Body: Bucket });
+  }
+  await work(first.endpoint, 'of-original');
+  await callOperator(original, 'CreateCheckpoint', {});
+  await first.stop();
+  await cp(original, copy, { recursive: true });
+  // From another machine, the original's folder cannot be seen.
+  renameSync(original, off);
+  const second = await start(copy);
+  await work(second.endpoint, 'of-copy');
+  await second.stop();
+  renameSync(off, original);
+
+  const held = started.adopt(await startHeld(original, args), (open) => open.stop());
+  const { code, stderr } = await lockholm(['recover', '--yes', '--data', original]);
+  assert.equal(code, 0, stderr);
+  const { kms, s3 } = new Client(await held.endpoint, credentials, 1);
+  await ledger.assertKept(kms);
+  for (const Bucket of ['of-original', 'of-copy'])
+    assert.equal(await (await s3.getObject({ Bucket, Key: 'file' })).Body?.transformToString(), Bucket);
+  await assert.rejects(start(copy), /Another server has replaced it/);
+});
+
+test('with custodians, a disk that is older than its repository stays held when --backup is removed', async () => {
+  const [data, snapshot, repository] = [
+    join(folder, 'guarded'),
+    join(folder, 'guarded-snapshot'),
+    join(folder, 'later-repository'),
+  ];
+  const args = ['--backup', repository];
+  const first = await startProcess({ data });
+  await establishCustodians(data).finally(first.stop);
+  await cp(data, snapshot, { recursive: true });
+  await initRepository(repository, 'later');
+  await (await startProcess({ data, args })).stop();
+  rmSync(data, { recursive: true });
+  renameSync(snapshot, data);
+  await (await startHeld(data, args)).stop();
+  await assert.rejects(
+    startProcess({ data }).then((alone) => alone.stop()),
+    /was found behind its backup repository/,
+  );
 });
 
 test('the exchange of the data continues wherever a kill has ended it', async () => {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { isDiskFull } from '../../src/platform/files/disk-space.ts';
+import { isDiskFull } from '../../src/core/outage.ts';
 import { BLOCK_SIZE } from '../../src/volume-host/layout.ts';
 import { cipherOf } from '../../src/volume-host/store/cipher.ts';
 import type { Image } from '../../src/volume-host/store/image.ts';

@@ -7,6 +7,7 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { canonicalJson } from '../../core/canonical-json.ts';
+import { syncFolder } from '../../engine/seal/sync-folder.ts';
 import { holdPath, pendingRestorePath } from '../../platform/files/data-files.ts';
 import { replaceFileDurably } from '../../platform/files/durable-file.ts';
 import { BackupError } from '../errors.ts';
@@ -19,7 +20,13 @@ export const isHeld = (data: string): boolean => existsSync(holdPath(data));
 
 /** `time` is that of the server's state, in milliseconds since the epoch. It is synchronous, because the caller exits at once. */
 export function storeHold(data: string, time: number): void {
-  if (!isHeld(data)) writeFileSync(holdPath(data), `${time}\n`, { mode: 0o600, flush: true });
+  if (isHeld(data)) return;
+  try {
+    writeFileSync(holdPath(data), `${time}\n`, { mode: 0o600, flush: true });
+  } finally {
+    // A full disk leaves an empty file, which holds the server too.
+    syncFolder(data);
+  }
 }
 
 /** Rejects with BackupError `behind`. That of `comparison` is preferred, because it names the point to roll forward to. */

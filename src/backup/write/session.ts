@@ -7,8 +7,14 @@ import { listGaps } from '../../log/history/gaps.ts';
 import type { LogSnapshot } from '../../platform/audit/journal/transfer.ts';
 import type { ClockGuard } from '../../platform/jobs/clock-guard.ts';
 import { isoTime } from '../../platform/service/operator/shapes.ts';
-import { BackupError, ReplacedError, RolledBackError } from '../errors.ts';
-import { getBackup, updateBackup, withoutPointsBefore, withPoint } from '../record.ts';
+import { BackupError, OutdatedError, ReplacedError, RolledBackError } from '../errors.ts';
+import {
+  getBackup,
+  leaveOtherRepositories,
+  updateBackup,
+  withoutPointsBefore,
+  withPoint,
+} from '../record.ts';
 import { refuseCopiedFolder } from '../recover/copied-folder.ts';
 import type { RepositoryPlace } from '../repository/access.ts';
 import { type Archive, isOutline, openPoint, readRecords } from '../repository/archive.ts';
@@ -41,26 +47,35 @@ const RETRY_SNAPSHOT_MS = 3_600_000;
 const examplesOf = ({ lostRows }: Pick<KnownSnapshot, 'lostRows'> = {}): string =>
   lostRows ? ` (${printable(lostRows.join(', '))})` : '';
 
-// These two are not a ReplacedError, because neither a wrong setting nor a forger may cause a lasting hold.
-const otherHistory = (finding: string): BackupError =>
-  new BackupError(
-    'behind',
+/**
+ * What a repository is to this server. It writes to the `current` one, and has left a `former` one by a restore or for
+ * another. An `unknown` one belongs to a copy or a drill, unless this server's disk is older than it.
+ */
+type Relation = 'current' | 'former' | 'unknown';
+
+/** `number` is that of a point. Only one from after this server's first can be that of a successor. */
+async function relationTo(id: string, number: number, source: BackupSource): Promise<Relation> {
+  const record = await getBackup(source.rows, id);
+  if (record === undefined) return 'unknown';
+  const { timeline = { id: '', from: 1 }, isLeft } = record.value;
+  return !isLeft && timeline.id === source.timeline() && timeline.from <= number ? 'current' : 'former';
+}
+
+/** A former repository shows nothing about this server's state, so it never causes a hold. */
+const doubtAbout = (relation: Relation, message: string): BackupError =>
+  relation === 'former' ? new BackupError('behind', message) : new OutdatedError(message, false);
+
+const otherHistory = (finding: string, relation: Relation): BackupError =>
+  doubtAbout(
+    relation,
     `${finding} That point belongs to another history: check that --backup names this server's current repository`,
   );
-const unprovenSuccessor = (name: string): BackupError =>
-  new BackupError(
-    'behind',
+const unprovenSuccessor = (name: string, relation: Relation): BackupError =>
+  doubtAbout(
+    relation,
     `${name} cannot be authenticated. Check that --backup names this server's current repository. If it does, ` +
       'either another server has replaced this one, or the point was forged and this server needs a new repository',
   );
-
-/** Whether this server's timeline had begun to write to the repository by this point. Only then can a successor have written it. */
-async function hasWritten(id: string, number: number, source: BackupSource): Promise<boolean> {
-  const record = await getBackup(source.rows, id);
-  if (record === undefined) return false;
-  const { timeline = { id: '', from: 1 } } = record.value;
-  return timeline.id === source.timeline() && timeline.from <= number;
-}
 
 /** Returns the id of a repository and its newest point. Writes nothing. */
 export async function readHead(repository: Repository, source: BackupSource) {
@@ -75,10 +90,11 @@ export async function readHead(repository: Repository, source: BackupSource) {
   return {
     id,
     head: await openAuthentic<Point>(repository, name, source).catch(async (error: unknown) => {
+      const relation = await relationTo(id, pointNumberOf(name), source);
       if (error instanceof BackupError && error.code === 'damaged' && (await awaitsNewSeal(id, source)))
-        throw unprovenSuccessor(name);
-      if (error instanceof ReplacedError && !(await hasWritten(id, pointNumberOf(name), source)))
-        throw otherHistory(`${name} was written after a rotation of the seal by another server.`);
+        throw unprovenSuccessor(name, relation);
+      if (error instanceof ReplacedError && relation !== 'current')
+        throw otherHistory(`${name} was written after a rotation of the seal by another server.`, relation);
       throw error;
     }),
   };
@@ -139,7 +155,7 @@ async function unnumberedOf(repository: Repository, point: Archive<Point>): Prom
 export const behindText = (path: string, { time }: Point): string =>
   `This server is behind its backup repository ${path}, whose point of ${isoTime(time)} it does not have.`;
 
-/** Reads the newest point. Rejects with BackupError `behind` if it is ahead of this server's data. */
+/** Reads the newest point. Rejects with BackupError `behind` if it is ahead of this server's data, or if that is a copy. */
 export async function readOwnHead(repository: Repository, parts: SessionParts) {
   const { source, path } = parts;
   const { id, head } = await readHead(repository, source);
@@ -148,28 +164,34 @@ export async function readOwnHead(repository: Repository, parts: SessionParts) {
       'target',
       'it is a lone snapshot, which pruning would erase: create a repository with lockholm backup init',
     );
-  if (head === undefined || (await isOwnPast(repository, head, parts))) return { id, head };
-  if (isOfEarlierSeal(head.summary, source)) {
-    if (await awaitsNewSeal(id, source)) throw unprovenSuccessor(head.name);
+  if (head === undefined) return { id, head };
+  const isAuthentic = !isOfEarlierSeal(head.summary, source);
+  if (await isOwnPast(repository, head, parts)) {
+    if (isAuthentic) await refuseCopiedFolder(head.summary, source);
+    return { id, head };
+  }
+  if (!isAuthentic) {
+    if (await awaitsNewSeal(id, source))
+      throw unprovenSuccessor(head.name, await relationTo(id, pointNumberOf(head.name), source));
     throw new BackupError('damaged', `${head.name} was written by another server: use a new repository`);
   }
   // From here on the point is authentic, unlike `id`.
   const behind = behindText(path, head.summary);
   const { timeline, number } = head.summary;
-  const isOwn = await hasWritten(head.summary.repository, number, source);
+  const relation = await relationTo(head.summary.repository, number, source);
   if (timeline === source.timeline())
     throw new RolledBackError(
       `${behind} Its data was put back, or it is a copy.`,
       { hash: head.hash, number },
-      isOwn,
+      relation === 'current',
     );
-  if (!isOwn) throw otherHistory(behind);
+  if (relation !== 'current') throw otherHistory(behind, relation);
   throw new ReplacedError(
     `${behind} Another server has replaced it. Restore the repository; to keep this state instead, run lockholm recover --keep, and give it a new repository`,
   );
 }
 
-/** Rejects like `readOwnHead` and `refuseCopiedFolder`. */
+/** Rejects like `readOwnHead`. */
 export async function openSession(
   parts: SessionParts,
   access: RepositoryAccess,
@@ -179,8 +201,6 @@ export async function openSession(
   const pruner = new Pruner(access, async () => new Set((await source.captures.list()).map(({ id }) => id)));
   const { repository } = pruner;
   const { id, head } = await readOwnHead(repository, parts);
-  // A point of an earlier seal is not authenticated.
-  if (head && !isOfEarlierSeal(head.summary, source)) await refuseCopiedFolder(head.summary, source);
   await repository.removeUploads();
   const onDataDisk = await repository.isOnDiskOf(source.data);
   const provider = parts.bucket && { provider: new URL(parts.bucket.settings.endpoint).host };
@@ -188,10 +208,15 @@ export async function openSession(
   let hasLostContent = false;
   // Until this server's first point, the one that it replaces may still prune the copies which that point needs.
   let isSuccessor = head !== undefined && head.summary.timeline !== source.timeline();
-  const announce = (point: Point): Promise<void> =>
-    updateBackup(source.rows, id, (known) => {
+  let hasLeftOthers = false;
+  async function announce(point: Point): Promise<void> {
+    await updateBackup(source.rows, id, (known) => {
       const { seal = 1 } = writer.head?.summary ?? {};
-      const { deleted: _, ...record } = known ?? { id, created: snapshots[0]?.time ?? point.time };
+      const {
+        deleted: _,
+        isLeft: _isLeft,
+        ...record
+      } = known ?? { id, created: snapshots[0]?.time ?? point.time };
       const isNewTimeline = point.timeline !== (known?.timeline?.id ?? '');
       return withPoint(
         {
@@ -208,6 +233,9 @@ export async function openSession(
         point,
       );
     });
+    if (!hasLeftOthers) await leaveOtherRepositories(source.rows, id);
+    hasLeftOthers = true;
+  }
   const lost = (): void => {
     hasLostContent = true;
   };

@@ -9,6 +9,7 @@ import type { FrontRows } from '../../platform/database/rows-contract.ts';
 import { rulesTable } from '../../platform/service/custodians/rules.ts';
 import { type EventParts, encodeServerEvent } from '../../platform/service/server-event.ts';
 import type { Domain } from '../../seal/domain-keys/domain.ts';
+import { DEFAULT_GRACE_DAYS } from '../../settings/objects.ts';
 import type { StartContext } from '../../settings/start-context.ts';
 import { settingRows } from '../../settings/table.ts';
 import { loadRules } from './gate.ts';
@@ -56,7 +57,12 @@ export async function openCustodians(
       if (stored === undefined) return undefined;
       const { settings: signed = {}, serial } = stored.value;
       // Rules from before these settings existed have approved no device, no host, and the default grace period.
-      const settings: JsonObject = { devices: [], 'volume-host': null, 'objects-grace-days': 30, ...signed };
+      const settings: JsonObject = {
+        devices: [],
+        'volume-host': null,
+        'objects-grace-days': DEFAULT_GRACE_DAYS,
+        ...signed,
+      };
       approved = settings;
       const fixed = guarded.filter(({ key }) => key !== ROOTS && key in settings);
       live.override(Object.fromEntries(fixed.map(({ key, name }) => [name, settings[key]])));

@@ -110,11 +110,11 @@ async function listCopies(rows: Rows, data: string): Promise<readonly BackupReco
     completed ?? 0,
   );
   const hsmImages: Record<string, boolean> = {};
-  // The record of the repository shows whether the seal has ever opened a cluster.
+  // The records also name clusters that have no row any more, and show whether the seal has ever opened one.
+  for (const [id, sealOpens] of backups.flatMap(({ holds }) => Object.entries(holds?.hsmImages ?? {})))
+    hsmImages[id] ||= sealOpens;
   for await (const { value: cluster } of scanAll(rows, clusterTable, ''))
-    if (cluster.elsewhere === undefined)
-      hsmImages[cluster.id] =
-        cluster.start === 'unattended' || backups.some(({ holds }) => holds?.hsmImages?.[cluster.id]);
+    if (cluster.elsewhere === undefined) hsmImages[cluster.id] ||= cluster.start === 'unattended';
   // Pruning removes the earlier ids from the records, but not their keys from this folder.
   const highest = Math.max(0, ...new Set(backups.flatMap(({ holds }) => holds?.domainKeys ?? [])));
   const domainKeys = Array.from({ length: highest }, (_, i) => i + 1);

@@ -1,27 +1,15 @@
 /**
- * Handles full disks: recognises their errors, measures free space, guards startup, and monitors disks for health
+ * Handles full disks: measures free space, guards startup, and monitors disks for health
  * checks. Sandboxed HSMs cannot load this file, and use `diskFull` in hsm/protocol/errors.ts instead.
  */
 import { randomUUID } from 'node:crypto';
-import { existsSync, readdirSync, rmdirSync, rmSync, statfsSync } from 'node:fs';
+import { existsSync, readdirSync, rmdirSync, rmSync, statfsSync, statSync, writeFileSync } from 'node:fs';
 import { open, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { isDiskFull } from '../../core/outage.ts';
 import { repeat } from '../../core/repeat.ts';
+import { startReservePath } from './data-files.ts';
 import { DataFolderError, hasMarkerFile } from './data-folder.ts';
-
-/** errno(3): no block or inode left, or a quota used up. Store and journal report `full`. */
-const CODES = new Set<unknown>(['ENOSPC', 'EDQUOT', 'full']);
-/** SQLITE_FULL (sqlite.org/rescode.html). */
-const SQLITE_FULL = 13;
-
-/** Whether the error, or one that caused it, means that a disk is full. */
-export function isDiskFull(error: unknown): boolean {
-  for (let cause = error; cause instanceof Error; cause = cause.cause) {
-    const { code, errcode } = cause as { readonly code?: unknown; readonly errcode?: unknown };
-    if (CODES.has(code) || (typeof errcode === 'number' && (errcode & 0xff) === SQLITE_FULL)) return true;
-  }
-  return false;
-}
 
 /** Returns the startup error for a full disk under `folder`. */
 export const diskFull = (folder: string, cause?: unknown): DataFolderError =>
@@ -80,6 +68,22 @@ export function spaceForRows(free: FreeSpace, reusable: number): number {
   return Math.max(0, free.bytes - (reserveOf(free.total) * 3) / 4 + (isReserveLow(free) ? 0 : reusable));
 }
 
+/** This is enough for a start, and for the calls that then use keys and delete. */
+const START_RESERVE = 4 * MIB;
+
+/** Sets space aside in a file, if the disk can spare it. Other programs can fill the reserve that is only kept free. */
+export function keepStartReserve(data: string): void {
+  const path = startReservePath(data);
+  if (statSync(path, { throwIfNoEntry: false })?.size === START_RESERVE) return;
+  if (spaceForContent(freeSpace(data)).bytes >= 2 * START_RESERVE)
+    writeFileSync(path, filler(START_RESERVE), { mode: 0o600 });
+}
+
+/** Frees the space that `keepStartReserve` has set aside, if the disk has too little for a start. */
+export function releaseStartReserve(data: string): void {
+  if (freeSpace(data).bytes < START_RESERVE) rmSync(startReservePath(data), { force: true });
+}
+
 /** The free space required for a new data folder: several times its initial size. */
 const NEW_FOLDER = 8 * MIB;
 /** The files that a first start creates before it needs more space: the marker, the lock and a temporary seal. */
@@ -98,6 +102,7 @@ export async function withDiskSpace<T>(
   const base = nearestFolder(data);
   if (isNew && freeSpace(base).bytes < NEW_FOLDER) throw diskFull(data);
   try {
+    if (!isNew) releaseStartReserve(data);
     return await steps();
   } catch (error) {
     // Without a free inode SQLite reports only that it cannot open the file.
@@ -224,13 +229,19 @@ const realDisk: Disk = {
 /** 2^32 over the golden ratio (Knuth, TAOCP volume 3, section 6.4): odd, so that its multiples do not repeat. */
 const SPREAD = 0x9e3779b1;
 
+/** Zeros take no space on a file system that compresses or leaves holes; words that do not repeat do. */
+function filler(bytes: number): Uint32Array {
+  const words = new Uint32Array(bytes / 4);
+  for (let i = 0; i < words.length; i++) words[i] = Math.imul(i, SPREAD);
+  return words;
+}
+
 /** Unlinks the file before it writes to it, so that a kill leaves nothing behind. */
 async function writeUnnamed(path: string, bytes: number): Promise<void> {
   const file = await open(path, 'wx', 0o600);
   try {
     await unlink(path);
-    // Zeros take no space on a file system that compresses or leaves holes; words that do not repeat do.
-    const chunk = Uint32Array.from({ length: Math.min(bytes, MIB) / 4 }, (_, i) => Math.imul(i, SPREAD));
+    const chunk = filler(Math.min(bytes, MIB));
     for (let written = 0; written < bytes; written += chunk.byteLength) await file.writeFile(chunk);
     await file.sync();
   } finally {

@@ -28,16 +28,12 @@ export interface ClockDoubt {
   readonly wasRunning?: true;
 }
 
-/** The jumps whose doubt has ended without an operator. The clock may still be ahead by that much. */
-interface Unconfirmed {
-  /** The clock reading after the latest. */
-  readonly seen: number;
-  /** Their sum in milliseconds. It is capped, or a server that is off each weekend would prolong locks by years. */
-  readonly ahead: number;
-}
+/** A jump whose doubt has ended without an operator. The clock may still be ahead by that much. */
+type Unconfirmed = Required<Pick<ClockDoubt, 'seen' | 'ahead'>>;
 
 interface GuardRow {
-  readonly unconfirmed?: Unconfirmed;
+  /** Oldest first. They are kept apart, so that a lock is delayed only by those after its beginning. */
+  readonly unconfirmed?: readonly Unconfirmed[];
   readonly doubt: ClockDoubt | null;
   /** The last reading, updated hourly; 0 if there is none. */
   readonly known: number;
@@ -48,6 +44,7 @@ const ROW_ID = 'clock-guard';
 /** The row is updated at this interval, not with every reading of the clock. */
 const STORE_EVERY_MS = 3_600_000;
 const MAX_PAUSE_MS = 7 * DAY_MS;
+const MAX_UNCONFIRMED = 64;
 
 const aheadOf = ({ known, seen, ahead = seen - known }: ClockDoubt): number => ahead;
 
@@ -65,9 +62,19 @@ function advance(doubt: ClockDoubt, row: GuardRow, now: number): Omit<GuardRow, 
   const isCorrected = aheadOf(next) <= DAY_MS || now - next.known <= DAY_MS;
   if (isCorrected) return { doubt: null };
   if (now < pausedUntil(next) || needsOperator(next)) return { doubt: next };
-  const ahead = Math.min((row.unconfirmed?.ahead ?? 0) + aheadOf(next), MAX_PAUSE_MS);
-  return { doubt: null, unconfirmed: { seen: next.seen, ahead } };
+  const jumps = [...(row.unconfirmed ?? []), { seen: next.seen, ahead: aheadOf(next) }];
+  return { doubt: null, unconfirmed: joinOldest(jumps) };
 }
+
+/** Bounds the row. The oldest jump then counts as part of the next, which can only delay a lock. */
+function joinOldest(jumps: readonly Unconfirmed[]): readonly Unconfirmed[] {
+  const [first, second, ...later] = jumps;
+  if (!first || !second || jumps.length <= MAX_UNCONFIRMED) return jumps;
+  return [{ seen: Math.max(first.seen, second.seen), ahead: first.ahead + second.ahead }, ...later];
+}
+
+const sumAfter = (since: number, jumps: readonly Unconfirmed[] = []): number =>
+  jumps.reduce((sum, { seen, ahead }) => (since < seen ? sum + ahead : sum), 0);
 
 export interface ClockGuardOptions {
   readonly rows: Rows;
@@ -125,12 +132,12 @@ export class ClockGuard {
    */
   async trustedTime(now: number, since = Infinity): Promise<number> {
     const { doubt, unconfirmed } = await this.#update(now);
-    return (doubt?.known ?? now) - (unconfirmed && since < unconfirmed.seen ? unconfirmed.ahead : 0);
+    return (doubt?.known ?? now) - sumAfter(since, unconfirmed);
   }
 
-  /** Returns the milliseconds that `trustedTime` leaves out until an operator confirms the clock. */
+  /** Returns the most milliseconds that `trustedTime` leaves out until an operator confirms the clock. */
   async unconfirmedMs(): Promise<number> {
-    return (await this.#rows.get(guardTable, ROW_ID))?.value.unconfirmed?.ahead ?? 0;
+    return sumAfter(0, (await this.#rows.get(guardTable, ROW_ID))?.value.unconfirmed);
   }
 
   /**

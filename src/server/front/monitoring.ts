@@ -1,12 +1,13 @@
 /** Connects the monitor with the subsystems of this front. */
 
+import { repeat } from '../../core/repeat.ts';
 import { operatorSubsystem } from '../../operator/index.ts';
 import { FailedAuthentication } from '../../operator/monitoring/failed-authentication.ts';
 import { Monitor } from '../../operator/monitoring/monitor.ts';
 import type { WatchedServer } from '../../operator/problems.ts';
 import { journalPath, objectsPath } from '../../platform/files/data-files.ts';
 import type { FreeSpace } from '../../platform/files/disk-space.ts';
-import { DiskSpaceMonitor, freeSpace } from '../../platform/files/disk-space.ts';
+import { DiskSpaceMonitor, freeSpace, keepStartReserve } from '../../platform/files/disk-space.ts';
 import type { ServingFront } from './services.ts';
 
 interface Monitored extends ServingFront, Pick<WatchedServer, 'trust' | 'isStarting'> {}
@@ -24,6 +25,7 @@ export function startMonitoring(front: Monitored) {
     },
   ]);
   closing.defer(() => disks.stop());
+  if (settings.store === null && !settings.dev) closing.defer(maintainStartReserve(front));
   const failures = new FailedAuthentication(front.events, log);
   front.pipeline.onUnauthenticated = (head, sourceIp, code) => failures.add(head, sourceIp, code);
   closing.defer(() => failures.flush());
@@ -50,3 +52,16 @@ const measureDisks = ({
       )
     : [{ id: 'database', ...databaseSpace.free }]
   ).filter(({ total }) => Number.isFinite(total));
+
+/** A start may have used the reserve, so it is renewed once the disk has space again. Returns a function that ends this. */
+function maintainStartReserve({ settings, log }: Monitored): () => void {
+  function keep(): void {
+    try {
+      keepStartReserve(settings.data);
+    } catch (error) {
+      log.warn('no space was reserved for a start on a full disk', { error });
+    }
+  }
+  keep();
+  return repeat(60_000, keep);
+}

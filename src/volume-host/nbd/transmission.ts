@@ -2,8 +2,9 @@
  * Serves the requests of one connection. Long requests are carried out in pieces, so that a connection holds little
  * memory and the event loop only briefly. Every change is durable before its reply, so FUA and flush add nothing.
  */
+
+import { isDiskFull } from '../../core/outage.ts';
 import { yieldIfDue } from '../../core/time-slice.ts';
-import { isDiskFull } from '../../platform/files/disk-space.ts';
 import type { Attachment } from '../attachments.ts';
 import { BLOCK_SIZE } from '../layout.ts';
 import { type Channel, Disconnect } from './channel.ts';

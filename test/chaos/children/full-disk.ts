@@ -84,15 +84,12 @@ try {
   fill(ballast);
   for (let i = 400; i < 410; i += 1) await attempt(i);
   await server.kill();
-  const start = await startServer({ data, listen: new URL(endpoint).host }).then(
-    async (started) => {
-      server = started;
-      return 'started';
-    },
-    (error: Error) => error.message,
-  );
+  // The end of the server may have freed a few blocks.
+  fill(`${ballast}-2`);
+  server = await startServer({ data, listen: new URL(endpoint).host });
+  await kms.decrypt({ CiphertextBlob: ciphertexts[0] });
+  await kms.deleteAlias({ AliasName: acknowledged.shift() });
   rmSync(ballast);
-  if (start !== 'started') server = await startServer({ data, listen: new URL(endpoint).host });
   const healthyInTheEnd = await healthy(endpoint);
   const lastWorks = await attempt(500);
 
@@ -116,7 +113,6 @@ try {
       diskProblem,
       recovers,
       worksAgain,
-      start,
       healthyInTheEnd,
       lastWorks,
       lost,

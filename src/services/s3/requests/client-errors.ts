@@ -4,10 +4,10 @@
  */
 
 import type { ServiceError } from '../../../core/errors.ts';
+import { isDiskFull } from '../../../core/outage.ts';
 import { QuotaError } from '../../../platform/api/limits.ts';
 import { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
 import { BucketError } from '../../../platform/bucket/errors.ts';
-import { isDiskFull } from '../../../platform/files/disk-space.ts';
 import { AlteredObject, MissingObject } from '../envelope/object-errors.ts';
 
 /** Maps damaged or missing content to status 422, a failing bucket to 503, a full disk to 507 and an account's limit to 403. */

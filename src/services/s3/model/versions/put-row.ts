@@ -1,10 +1,10 @@
 /** Commits the row that makes written content the current version of its key. */
 
+import { isDiskFull } from '../../../../core/outage.ts';
 import { QuotaError } from '../../../../platform/api/limits.ts';
 import { RestXmlError } from '../../../../platform/api/rest-xml/error.ts';
 import { isConflict, retryConflicts } from '../../../../platform/database/conflict.ts';
 import { joinChanges } from '../../../../platform/database/table.ts';
-import { isDiskFull } from '../../../../platform/files/disk-space.ts';
 import type { ObjectHead } from '../../envelope/bucket-key.ts';
 import type { Checksum, ChecksumKind } from '../../envelope/manifest.ts';
 import { conditionalConflict, noSuchBucket, noSuchKey } from '../../errors.ts';
