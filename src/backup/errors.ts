@@ -45,7 +45,7 @@ export const changedPoints = (): BackupError =>
 
 /**
  * The repository has a point that this server lacks, so it may lack revocations. `isProven` is false if a wrong `--backup`
- * or a forged point would look the same. A single server then stores a hold only if it has custodians, who must decide.
+ * or a forged point would look the same. A single server then stores a hold only if it has custodians.
  */
 export class OutdatedError extends BackupError {
   readonly isProven: boolean;

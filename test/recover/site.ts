@@ -55,6 +55,7 @@ export async function startSite(started: AsyncDisposableStack, count: number, ha
   return {
     ...{ folder, repository, link, url, kmsAt, promote },
     nodes: cluster.nodes,
+    seal: cluster.seal,
     primary: () => primary,
     /** The arguments for another node on a database. */
     argsFor: (store: string) => ['--store', store, STORE_SIZE, '--seal', cluster.seal, ...args],

@@ -11,9 +11,10 @@ import { callOperator } from '../../src/cli/operator-client.ts';
 import { HistoryFile } from '../../src/log/history/history-file.ts';
 import { until } from '../../tools/cluster/checker.ts';
 import { lockholm } from '../support/command-line.ts';
+import { establishCustodians, runApproved } from '../support/custodians.ts';
 import { processesOf } from '../support/processes.ts';
 import { requirePrograms } from '../support/programs.ts';
-import type { TestServer } from '../support/server.ts';
+import { startProcess, type TestServer } from '../support/server.ts';
 import { startHeld } from './held.ts';
 import { Ledger, startSite, untilRecovered } from './site.ts';
 
@@ -154,4 +155,24 @@ test('points of a writer that no running node has seen are applied only by lockh
   );
   await succeeds('recover', '--yes', '--data', first.data);
   await ledger.assertKept(kms);
+});
+
+test('with custodians, nodes that were replaced stay held when --backup is removed', async () => {
+  await establishCustodians(first.data);
+  for (const node of [second, first]) await node.stop();
+  const [data, backup] = [join(site.folder, 'successor'), ['--backup', site.repository]];
+  await succeeds('backup', 'restore', site.repository, '--data', data);
+  const successor = await startProcess({ data, args: ['--seal', site.seal, ...backup] });
+  await runApproved(data, 'PromoteServer', { UpToDate: true }).finally(successor.stop);
+  const [late, args] = [join(site.folder, 'late'), site.argsFor(site.url)];
+  await assert.rejects(
+    startProcess({ data: late, args }).then((node) => node.stop()),
+    /Another server has replaced it/,
+  );
+  const held = await startHeld(
+    late,
+    args.filter((arg) => !backup.includes(arg)),
+  );
+  const { stderr } = await lockholm(['recover', '--keep', '--yes', '--data', late]).finally(held.stop);
+  assert.match(stderr, /alone/);
 });

@@ -1,6 +1,6 @@
 /** Starts the parts of the front in the order of their dependencies, and closes them in reverse. */
 
-import { RolledBackError } from '../../backup/errors.ts';
+import { OutdatedError, RolledBackError } from '../../backup/errors.ts';
 import { holdForRepository } from '../../backup/recover/reconciler.ts';
 import type { CleanStop } from '../../backup/stop/clean-stop.ts';
 import type { Backup } from '../../backup/write/backup.ts';
@@ -113,6 +113,9 @@ export class Front {
       async (error: unknown) => {
         if (postgres && error instanceof RolledBackError)
           await holdForRepository(postgres.database, error.newestPoint.number);
+        // No point of this timeline makes up for one of a successor, so only the custodians end this hold.
+        else if (postgres && error instanceof OutdatedError && open.domain.inForce.rulesSerial > 0)
+          await holdForRepository(postgres.database, Number.MAX_SAFE_INTEGER);
         throw error;
       },
     );
