@@ -165,10 +165,9 @@ test('with custodians, nodes that were replaced stay held when --backup is remov
   const successor = await startProcess({ data, args: ['--seal', site.seal, ...backup] });
   await runApproved(data, 'PromoteServer', { UpToDate: true }).finally(successor.stop);
   const [late, args] = [join(site.folder, 'late'), site.argsFor(site.url)];
-  await assert.rejects(
-    startProcess({ data: late, args }).then((node) => node.stop()),
-    /Another server has replaced it/,
-  );
+  const replaced = await startHeld(late, args);
+  await replaced.stop();
+  assert.match(replaced.logged(), /Another server has replaced it/);
   const held = await startHeld(
     late,
     args.filter((arg) => !backup.includes(arg)),

@@ -17,7 +17,7 @@ import type { LiveSettings } from '../../settings/live.ts';
 import type { VolumeClient } from '../../volume-host/client.ts';
 import type { Addresses } from '../ipc.ts';
 import type { EnginePairs } from './engines.ts';
-import { passGate, watchGate } from './gate.ts';
+import { passGate, restart, watchGate } from './gate.ts';
 import { startListening } from './listeners.ts';
 import { joinNodes } from './node.ts';
 import { waitingFor } from './postgres.ts';
@@ -113,9 +113,11 @@ export class Front {
       async (error: unknown) => {
         if (postgres && error instanceof RolledBackError)
           await holdForRepository(postgres.database, error.newestPoint.number);
-        // No point of this timeline makes up for one of a successor, so only the custodians end this hold.
-        else if (postgres && error instanceof OutdatedError && open.domain.inForce.rulesSerial > 0)
+        else if (postgres && error instanceof OutdatedError && open.domain.inForce.rulesSerial > 0) {
+          // No point of this timeline makes up for one of a successor, so only the custodians end this hold.
           await holdForRepository(postgres.database, Number.MAX_SAFE_INTEGER);
+          await restart(log, error.message);
+        }
         throw error;
       },
     );

@@ -158,7 +158,7 @@ export async function watchGate(
   return history;
 }
 
-async function restart(log: StartContext['log'], reason: string): Promise<never> {
+export async function restart(log: StartContext['log'], reason: string): Promise<never> {
   log.warn('the front restarts', { reason });
   process.exit(1);
 }
