@@ -158,6 +158,7 @@ export async function watchGate(
   return history;
 }
 
+/** Ends this front. The supervisor starts another, which has to pass the gate. */
 export async function restart(log: StartContext['log'], reason: string): Promise<never> {
   log.warn('the front restarts', { reason });
   process.exit(1);
