@@ -62,7 +62,7 @@ const enable: Change = async (api, { KeyId, KeyState }, name) => {
 
 const scheduleDeletion: Change = async (api, { KeyId }, name, options) => {
   const warning = `${name} stops working now. After ${options.days} days, all data under it is lost.`;
-  if (!options.yes && (await ask(`${warning} Type yes: `, `${warning} To go on, add --yes.`)) !== 'yes')
+  if (!options.yes && (await ask(`${warning} Type yes: `, `${warning} To confirm, add --yes.`)) !== 'yes')
     throw new Failure('The key was not changed.');
   const { DeletionDate } = await api.call(kms, 'ScheduleKeyDeletion', {
     KeyId,
