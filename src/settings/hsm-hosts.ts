@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { parse } from 'yaml';
 import { didYouMean } from '../core/did-you-mean.ts';
 import { parseAccountId, parseRegion } from '../core/ids.ts';
-import { listenAddress, type Parser, path } from './parsers.ts';
+import { listenAddress, networks, type Parser, path } from './parsers.ts';
 import { NotAllowed } from './problems.ts';
 import { row, type SettingRow } from './row.ts';
 import type { HsmHostSetting, Settings } from './values.ts';
@@ -87,6 +87,16 @@ export const hsmHostRows: readonly SettingRow[] = [
     parse: hostList,
     needsApproval: false,
     isShared: false,
+  }),
+  row('hsmAllowList', {
+    takes: '<networks>',
+    description: 'the networks in which tenants may add HSM machines; 0.0.0.0/0 means all public addresses',
+    default: '',
+    defaultText: 'none',
+    parse: networks,
+    reloads: true,
+    needsApproval: false,
+    isShared: true,
   }),
 ];
 

@@ -61,6 +61,7 @@ const settingFiles = {
   consoleOidcRole: 'no file',
   consoleUrl: 'no file',
   facts: 'no file',
+  hsmAllowList: 'no file',
   hsmNetwork: 'no file',
   objects: 'no file',
   objectsEndpoint: 'no file',

@@ -168,6 +168,8 @@ export interface ServiceSettings {
   /** OpenID Connect issuers whose tokens AssumeRoleWithWebIdentity accepts. */
   readonly webIdentityIssuers: readonly string[];
   readonly xksAllowList: readonly AllowedProxy[];
+  /** The networks in which tenants may add HSM machines. */
+  readonly hsmAllowList: readonly string[];
   /** The first two octets of the addresses that HSMs listen on. */
   readonly hsmNetwork: string;
   readonly hsmPort: number;
