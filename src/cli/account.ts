@@ -2,13 +2,15 @@ import type { Command } from 'commander';
 import { registerAnnounceRecipient } from './account/announce-recipient.ts';
 import { registerCreate } from './account/create.ts';
 import { registerCreateAccessKey } from './account/create-access-key.ts';
+import { registerJoin } from './account/join.ts';
 import { registerList } from './account/list.ts';
 import { registerRecipient } from './account/recipient.ts';
 import { registerResume } from './account/resume.ts';
 
 export function registerAccount(program: Command): void {
-  const account = program.command('account').description('create, list and resume accounts');
+  const account = program.command('account').description('create, join, list and resume accounts');
   registerCreate(account);
+  registerJoin(account);
   registerList(account);
   registerResume(account);
   registerCreateAccessKey(account);

@@ -68,6 +68,10 @@ export class ApiClient {
     return this.#profile.region;
   }
 
+  get logKey(): string | undefined {
+    return this.#profile.logKey;
+  }
+
   get endpoint(): URL {
     return this.#profile.endpoint;
   }

@@ -23,6 +23,8 @@ export interface Profile {
   readonly credentials: AwsCredentials;
   /** The certificates to trust instead of the system's, in PEM. */
   readonly ca: string | undefined;
+  /** The verifier key of the server's log, from the join file. */
+  readonly logKey?: string;
 }
 
 type ProfileSettings = Readonly<Record<string, string | undefined>>;
@@ -55,7 +57,14 @@ export async function loadProfile(
   const region =
     options.region || env.AWS_REGION || env.AWS_DEFAULT_REGION || settings.region || local.region;
   if (!region) throw new Failure('The region is missing. Set region in the profile, or use --region.');
-  return { endpoint, region, credentials: credentialsOf(settings, options.profile), ca };
+  const { lockholm_log_key: logKey } = settings;
+  return {
+    endpoint,
+    region,
+    credentials: credentialsOf(settings, options.profile),
+    ca,
+    ...(logKey && { logKey }),
+  };
 }
 
 /** Returns the server's URL and CA, which need no credentials, and the data folder's client settings if they apply. */
@@ -70,16 +79,18 @@ export async function findServer(options: ProfileOptions, env: ProfileSettings, 
   return { url, ca, local };
 }
 
+/** Returns the paths of the user's config and credentials files. */
+export const awsFiles = (env: ProfileSettings): readonly [config: string, credentials: string] => [
+  env.AWS_CONFIG_FILE || join(homedir(), '.aws', 'config'),
+  env.AWS_SHARED_CREDENTIALS_FILE || join(homedir(), '.aws', 'credentials'),
+];
+
 export async function selectProfile(
   { data, profile }: ProfileOptions,
   env: ProfileSettings,
 ): Promise<ProfileSettings> {
   const name = profile ?? (env.AWS_PROFILE || 'default');
-  const own = await readProfile(
-    name,
-    env.AWS_CONFIG_FILE || join(homedir(), '.aws', 'config'),
-    env.AWS_SHARED_CREDENTIALS_FILE || join(homedir(), '.aws', 'credentials'),
-  );
+  const own = await readProfile(name, ...awsFiles(env));
   if (profile === undefined && env.AWS_ACCESS_KEY_ID) {
     return {
       ...own,

@@ -1,19 +1,16 @@
 import type { Command } from 'commander';
 import { Failure } from './failure.ts';
+import { type AddOptions, planMachine, type RunningHost } from './hsm/machine/add.ts';
 import { print } from './output.ts';
 import { type Flags, givenFlags } from './program.ts';
-import { addSettingFlags, type ServeFlag, type Stopped } from './serve.ts';
+import { addSettingFlags, type ServeFlag } from './serve.ts';
 
-export interface ServedHsms {
+export interface ServedHsms extends RunningHost {
   readonly version: string;
-  /** Where it listens. */
-  readonly address: string;
   /** Absolute paths. */
   readonly data: string;
   readonly keyFile: string;
   readonly sealBesideData: boolean;
-  /** Resolves when all processes have stopped. */
-  readonly stopped: Promise<Stopped>;
 }
 
 /** The caller supplies `start`, which starts the HSM host. Its errors are shown to the user. */
@@ -38,13 +35,28 @@ export function registerHsmHost(program: Command, { flags, start }: HsmHostParts
     command,
     flags.filter(({ key }) => KEYS.includes(key)),
   );
-  command.action(async (_, self: Command) => {
-    const { version, address, data, keyFile, sealBesideData, stopped } = await start(givenFlags(self));
-    print(
-      `Lockholm ${version} keeps HSMs at ${address} (data: ${data}).\n\n` +
-        `To use them, a server needs a copy of ${keyFile}, and:\n` +
+  command
+    .option(
+      '--profile <name>',
+      'add this machine to the account of this profile; --listen then defaults to its address, port 2220',
+    )
+    .option('--address <host>', 'with --profile: where the server reaches this machine, if not at --listen')
+    .option(
+      '--zones <zones>',
+      'with --profile: the zones whose HSMs it gets, separated by commas (default: all)',
+    );
+  command.action(async (options: AddOptions, self: Command) => {
+    const plan = await planMachine(options);
+    const served = await start({ ...givenFlags(self), ...(plan && { listen: plan.listen }) });
+    const { version, address, data, keyFile, sealBesideData, stopped } = served;
+    const use =
+      (await plan?.add(served)) ??
+      'To add this machine to your account, start it with --profile.\n' +
+        `For all accounts, a server needs a copy of ${keyFile}, and:\n` +
         `  lockholm serve --hsm-host ${reachedAddress(address)} --hsm-host-key COPY\n` +
-        'Anyone with that file can create and remove HSMs here, but cannot open them.' +
+        'Anyone with that file can create and remove HSMs here, but cannot open them.';
+    print(
+      `Lockholm ${version} keeps HSMs at ${address} (data: ${data}).\n\n${use}` +
         (sealBesideData
           ? '\n\nThe seal is stored beside the HSMs, and unlocks those in unattended mode. Keep it elsewhere with --seal.'
           : ''),

@@ -31,6 +31,7 @@ import { registerSetAttribute } from './hsm/key/set-attribute.ts';
 import { registerSharing } from './hsm/key/sharing.ts';
 import { registerUnwrap } from './hsm/key/unwrap.ts';
 import { registerWrap } from './hsm/key/wrap.ts';
+import { registerMachines } from './hsm/machine.ts';
 import { registerApprove } from './hsm/member/approve.ts';
 import { registerList as registerMemberList } from './hsm/member/list.ts';
 import { registerMode } from './hsm/mode.ts';
@@ -71,6 +72,7 @@ export function registerHsm(program: Command): void {
   registerShow(certificate);
   registerRenew(certificate);
   registerBackup(hsm);
+  registerMachines(hsm);
   registerMode(hsm);
   registerTamperAnswer(hsm);
   const device = hsm.command('device').description('PKCS#11 devices that hold the keys of a cluster');

@@ -1,8 +1,11 @@
-/** Writes new access keys to a credentials file, or shows them once. */
+/** Writes new access keys to a join file or a credentials file, or shows them once. */
+import { existsSync } from 'node:fs';
+import { readFile, writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import type { AccessKeySecret } from '../operator/accounts/access-key-secret.ts';
 import { configSection, credentialsSection, s3ControlSection } from '../operator/accounts/aws-files.ts';
-import { Failure } from './failure.ts';
+import { type JoinFile, onlyCertificates } from '../operator/accounts/join-file.ts';
+import { EXIT_USAGE, Failure } from './failure.ts';
 import { print, printJson, quoteForShell } from './output.ts';
 import {
   addProfile,
@@ -16,6 +19,9 @@ export interface KeyOptions {
   readonly json?: boolean;
   readonly profile?: string;
   readonly profileFile?: string;
+  readonly out?: string;
+  readonly url?: string;
+  readonly ca?: string;
 }
 
 export interface NewKey {
@@ -26,6 +32,19 @@ export interface NewKey {
   readonly endpoint: string;
   /** The default Region of the profile. */
   readonly region: string;
+}
+
+/** Returns the members of a request that concern its join file. Rejects with a Failure if that could not be written. */
+export async function joinInput({ out, url, ca, request }: KeyOptions & { readonly request?: string }) {
+  if ((url ?? ca) !== undefined && (out ?? request) === undefined)
+    throw new Failure('--url and --ca need --out or --request.', EXIT_USAGE);
+  if (out !== undefined) {
+    if (existsSync(out)) throw new Failure(`${out} exists. Name a new file.`);
+    await checkProfileLocation(out, undefined);
+  }
+  const CaBundle = ca && onlyCertificates(await readFile(ca, 'utf8'));
+  if (ca && !CaBundle) throw new Failure(`${ca} is not a file of certificates in PEM.`, EXIT_USAGE);
+  return { Endpoint: url, CaBundle, WithJoinFile: out === undefined ? undefined : true };
 }
 
 /**
@@ -45,10 +64,18 @@ export async function checkKeyOptions(
 }
 
 /**
- * Writes a new key to the credentials file, or prints it. `--json` prints `answer`, without the secrets if they were
+ * Writes a new key to the join file or the credentials file, or prints it. `--json` prints `answer`, without the secrets if they were
  * written to the file.
  */
-export async function deliverKey(options: KeyOptions, made: NewKey, answer: object): Promise<void> {
+export async function deliverKey(
+  options: KeyOptions,
+  made: NewKey,
+  { JoinFile = '', ...answer }: { readonly JoinFile?: string | undefined },
+): Promise<void> {
+  if (options.out !== undefined) {
+    await writeJoinFile(options.out, JoinFile);
+    return options.json ? printJson(withoutSecrets(answer)) : showJoinFile(options.out, JSON.parse(JoinFile));
+  }
   const profile = options.profile ?? profileOf(made.accountId);
   if (options.profileFile === undefined) {
     if (options.json) printJson(answer);
@@ -59,6 +86,19 @@ export async function deliverKey(options: KeyOptions, made: NewKey, answer: obje
   if (options.json) printJson({ ...withoutSecrets(answer), Profile: profile });
   else showProfile({ file: options.profileFile, profile }, made);
 }
+
+/** The secrets exist nowhere else, so they are shown if the file cannot be written. */
+const writeJoinFile = (file: string, text: string): Promise<void> =>
+  writeFile(file, text, { flag: 'wx', mode: 0o600, flush: true }).catch((error: Error) => {
+    print(text);
+    throw new Failure(`${file} could not be written (${error.message}): its content is shown above.`);
+  });
+
+const showJoinFile = (file: string, { account, endpoint }: JoinFile): void =>
+  print(
+    `${file} has secret access keys of account ${account} at ${endpoint}.\n` +
+      `Give it to the owner over a private channel, and delete your copy. The owner runs:\n  lockholm account join ${quoteForShell(file)}`,
+  );
 
 const withoutSecrets = (answer: object): object =>
   JSON.parse(JSON.stringify(answer, (name, value) => (name === 'SecretAccessKey' ? undefined : value)));

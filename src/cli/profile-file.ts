@@ -39,13 +39,17 @@ export async function checkProfileLocation(file: string, profile: string | undef
   throw new Failure(`${file} can be read by other users: run chmod 600 ${quoteForShell(file)} first.`);
 }
 
-/** Appends a profile and flushes the file. A new file gets mode 0600. */
-export async function addProfile({ file, profile }: ProfileLocation, key: ProfileKey): Promise<void> {
+/** Appends a profile to a credentials file. */
+export const addProfile = ({ file, profile }: ProfileLocation, key: ProfileKey): Promise<void> =>
+  appendSection(file, credentialsSection(profile, key));
+
+/** Appends a section and flushes the file. A new file gets mode 0600. */
+export async function appendSection(file: string, section: string): Promise<void> {
   const before = (await read(file)) ?? '';
   const gap = before === '' || before.endsWith('\n\n') ? '' : before.endsWith('\n') ? '\n' : '\n\n';
   const handle = await open(file, 'a', 0o600);
   try {
-    await handle.writeFile(gap + credentialsSection(profile, key));
+    await handle.writeFile(gap + section);
     await handle.sync();
   } finally {
     await handle.close();

@@ -20,7 +20,7 @@ const showCredentials: FollowUp<OperatorOutput<'CreateAccount' | 'CreateAccessKe
 }) => {
   print(String(EncryptedCredentials).trimEnd());
   printNotice(
-    `Give the output to the owner of account ${AccountId}, who opens it with: age --decrypt -i KEY-FILE`,
+    `Give the output as a file to the owner of account ${AccountId}, who runs: lockholm account join FILE`,
   );
 };
 

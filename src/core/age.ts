@@ -31,6 +31,13 @@ export async function isAgeRecipient(text: string): Promise<boolean> {
   );
 }
 
+/** Returns a new private key, as age-keygen does. */
+export const createIdentity = async (): Promise<string> => (await library()).generateIdentity();
+
+/** Returns the public half of a private key. */
+export const recipientOf = async (identity: string): Promise<string> =>
+  (await library()).identityToRecipient(identity);
+
 /** Decrypts armored text with a file from age-keygen. Returns undefined if the file has no key for it. */
 export async function decryptWithIdentities(
   identityFile: string,

@@ -23,7 +23,7 @@ const KEY = keyMonth(0);
 const ownHsms = {
   usd: KEY,
   steps: [
-    'Run lockholm hsm host on your machine. Whoever runs this server connects it and declares it as yours: docs/use/hsms-on-your-machine.md. Create the key store from that machine.',
+    'Run lockholm hsm host --profile NAME on your machine, whose address the operator must allow: docs/use/hsms-on-your-machine.md. Create the key store from that machine.',
     'lockholm key-store create NEW_STORE',
     'Move the key store’s secrets off the machine of the HSMs, and record that with the command that was printed.',
     'lockholm key create NEW_KEY --key-store NEW_STORE',

@@ -22,6 +22,8 @@ export interface HostClientOptions {
   readonly zones?: readonly string[] | undefined;
   /** The only account that may use it. */
   readonly account?: string | undefined;
+  /** Set if a tenant added the machine. `id` replaces the id that the host states, and its HSMs get the ports after `port`. */
+  readonly added?: { readonly id: string; readonly port: number };
   /** See `RemoteHost.route`. */
   readonly route?: (hsmId: string, from: string) => PeerRoute | undefined;
 }
@@ -71,6 +73,10 @@ export class HostClient {
   /** The id of the host's machine; undefined if it is the server's own, or not connected. */
   get machineId(): string | undefined {
     return this.#machineId;
+  }
+
+  get isClosed(): boolean {
+    return this.#closed;
   }
 
   /** Sets the receiver of events. */
@@ -186,7 +192,7 @@ export class HostClient {
     if (reply === undefined || !MACHINE_ID.test(reply.machine)) return link.close();
     setTimeout(() => void this.#identify(link), PING_MS).unref();
     if (this.#machineId !== undefined) return;
-    this.#machineId = reply.machine;
+    this.#machineId = this.options.added?.id ?? reply.machine;
     this.#events?.attached();
   }
 

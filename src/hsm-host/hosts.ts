@@ -20,16 +20,20 @@ export class HsmHosts {
   readonly local: HostClient | undefined;
   /** The port of every HSM of that host. */
   readonly localPort: number;
-  readonly remote: readonly HostClient[];
-  readonly #all: readonly HostClient[];
+  #all: readonly HostClient[];
   readonly #locations = new Map<string, Location>();
   #term: Term | undefined;
+  #events: HostEvents | undefined;
+  #opened: Parameters<HostClient['open']> | undefined;
 
   constructor(all: readonly HostClient[], localPort = CLOUDHSM_PORT) {
     this.localPort = localPort;
     this.#all = all;
     this.local = all.find(({ machine }) => machine === undefined);
-    this.remote = all.filter(({ machine }) => machine !== undefined);
+  }
+
+  get remote(): readonly HostClient[] {
+    return this.#all.filter(({ machine }) => machine !== undefined);
   }
 
   get isLeading(): boolean {
@@ -38,23 +42,34 @@ export class HsmHosts {
 
   /** No host is connected or started before this. `serverIdentity` is the same on all nodes. */
   open(serverIdentity: string, commits?: Commits): void {
+    this.#opened = [serverIdentity, commits];
     for (const host of this.#all) host.open(serverIdentity, commits);
   }
 
   close(): void {
+    this.#opened = undefined;
     for (const host of this.#all) host.close();
   }
 
   /** Sets the receiver of the events of all hosts. */
   subscribe(events: HostEvents): void {
-    for (const host of this.#all)
-      host.subscribe({
-        ...events,
-        attached: () => {
-          this.#claim(host);
-          events.attached();
-        },
-      });
+    this.#events = events;
+    for (const host of this.#all) this.#subscribeTo(host, events);
+  }
+
+  /** Adds a remote host. It is connected once `open` has been called. */
+  add(host: HostClient): void {
+    this.#all = [...this.#all, host];
+    if (this.#events) this.#subscribeTo(host, this.#events);
+    if (this.#opened) host.open(...this.#opened);
+  }
+
+  /** Disconnects a host for good. */
+  remove(host: HostClient): void {
+    const wasConnected = host.machineId !== undefined;
+    this.#all = this.#all.filter((each) => each !== host);
+    host.close();
+    if (wasConnected) this.#events?.lost();
   }
 
   /** Allows this node to change the hosts during a term, and locks former leaders out. Undefined ends that. */
@@ -65,7 +80,9 @@ export class HsmHosts {
 
   /** Returns the remote hosts that are not reserved for another account. */
   usableBy(account: string): readonly HostClient[] {
-    return this.remote.filter(({ options }) => (options.account ?? account) === account);
+    return this.#all.filter(
+      ({ machine, options }) => machine !== undefined && (options.account ?? account) === account,
+    );
   }
 
   /** Returns the host for new HSMs in a zone. An account for which any host is reserved gets no other. */
@@ -124,6 +141,16 @@ export class HsmHosts {
   state(hsmId: string): HsmState | undefined {
     const status = this.status(hsmId);
     return status?.running ? hsmStates[status.state] : undefined;
+  }
+
+  #subscribeTo(host: HostClient, events: HostEvents): void {
+    host.subscribe({
+      ...events,
+      attached: () => {
+        this.#claim(host);
+        events.attached();
+      },
+    });
   }
 
   #claim(host: HostClient): void {

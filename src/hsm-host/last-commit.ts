@@ -13,6 +13,9 @@ export interface Commits {
   lacks(line: string, address: string): Promise<boolean>;
 }
 
+/** The id of the row in the table `setting` that records that the database lacked a host's commit. */
+export const hostAheadRow = (host: string): string => `host-ahead/${host}`;
+
 /** Followed by the server's identity, this is the PSK identity of an exchange. */
 export const EXCHANGE_PREFIX = 'lockholm-commit/';
 const LINE_BYTES = 256;

@@ -5,21 +5,16 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { addressText } from '../hsm/client/address.ts';
 import type { HsmAddress } from '../hsm/client/connection.ts';
 import { Backoff, defaultBackoff } from '../platform/processes/backoff.ts';
+import { HostClient, type HostClientOptions } from './client.ts';
 import { type Commits, EXCHANGE_PREFIX, exchangeCommit } from './last-commit.ts';
 import type { PeerRoute } from './messages.ts';
-import {
-  connectToHost,
-  type HostKind,
-  HSM_HOST,
-  peerIdentity,
-  peerKey,
-  readPresharedKey,
-} from './preshared-key.ts';
+import { connectToHost, type HostKind, HSM_HOST, peerIdentity, peerKey } from './preshared-key.ts';
 
 /** The client that gets the connections. */
 interface Client {
   problem: string | undefined;
   isAtOwnAddress?: boolean;
+  readonly isClosed?: boolean;
   attach(socket: Socket): void;
 }
 
@@ -29,7 +24,12 @@ export interface RemoteHostOptions {
   readonly address: HsmAddress;
   /** The address at which other hosts reach it. Default: `address`. */
   readonly peerAddress?: HsmAddress | undefined;
-  readonly keyFile: string;
+  /** Returns the pre-shared key. It is called for every attempt. */
+  readKey(): Promise<Buffer>;
+  /** The name under which `Commits` remembers the host. Default: its address. */
+  readonly name?: string;
+  /** If this is set, tenants get it in place of the network's error, which only the log has. */
+  readonly advice?: string;
   warn(event: string, facts: Readonly<Record<string, unknown>>): void;
 }
 
@@ -38,7 +38,7 @@ const IS_COPY =
   'its nodes have seen a commit that this database lacks, so this database is a copy or has gone back in time. ' +
   'If no other copy will run again, remove the file last-commit from the data folder of that machine';
 
-/** Provides a client with TLS connections. The key file is reread for every attempt. */
+/** Provides a client with TLS connections, until it is closed. */
 export class RemoteHost {
   readonly #options: RemoteHostOptions;
   readonly #backoff = new Backoff(defaultBackoff);
@@ -56,16 +56,17 @@ export class RemoteHost {
     setTimeout(() => void this.#try(host, identity, commits), wait).unref();
   }
 
-  /** Returns what the host of `from` needs to reach the HSM `hsmId` here. Undefined until the key file was read. */
+  /** Returns what the host of `from` needs to reach the HSM `hsmId` here. Undefined until the key was read. */
   route(hsmId: string, from: string): PeerRoute | undefined {
     const { address, peerAddress = address } = this.#options;
     return this.#key && { ...peerAddress, key: peerKey(this.#key, peerIdentity(hsmId, from)) };
   }
 
   async #try(host: Client, identity: string, commits: Commits | undefined): Promise<void> {
-    const { address, keyFile, warn, kind = HSM_HOST } = this.#options;
+    if (host.isClosed) return;
+    const { address, readKey, advice, warn, kind = HSM_HOST } = this.#options;
     try {
-      this.#key = await readPresharedKey(keyFile, kind);
+      this.#key = await readKey();
       const psk = this.#key;
       const isCurrent = commits && (() => this.#exchange(psk, identity, commits));
       if (isCurrent && !(await isCurrent())) throw new Error(IS_COPY);
@@ -76,19 +77,36 @@ export class RemoteHost {
       host.attach(socket);
     } catch (error) {
       this.#triedAt = performance.now();
-      const problem = `The ${kind.noun} machine ${addressText(address)} cannot be reached: ${(error as Error).message}`;
+      const { message } = error as Error;
+      const failure = `The ${kind.noun} machine ${addressText(address)} cannot be reached`;
+      const problem = `${failure}: ${message === IS_COPY ? message : (advice ?? message)}`;
       if (host.problem !== problem)
-        warn(`${kind.noun.toLowerCase()}-machine-not-reached`, { reason: problem });
+        warn(`${kind.noun.toLowerCase()}-machine-not-reached`, { reason: `${failure}: ${message}` });
       host.problem = problem;
       this.dial(host, identity, commits);
     }
   }
 
   async #exchange(psk: Buffer, server: string, commits: Commits): Promise<boolean> {
-    const { address, kind } = this.#options;
+    const { address, kind, name = addressText(address) } = this.#options;
     const socket = await connectToHost(address, { psk, identity: EXCHANGE_PREFIX + server }, kind);
-    return exchangeCommit(socket, addressText(address), commits);
+    return exchangeCommit(socket, name, commits);
   }
+}
+
+/** Returns the client for a host of HSMs on another machine. */
+export function remoteHsmClient(
+  options: RemoteHostOptions,
+  use: Pick<HostClientOptions, 'zones' | 'account' | 'added'>,
+): HostClient {
+  const remote = new RemoteHost(options);
+  const client: HostClient = new HostClient({
+    ...use,
+    machine: options.address.host,
+    requestPair: (identity, commits) => remote.dial(client, identity, commits),
+    route: (hsmId, from) => remote.route(hsmId, from),
+  });
+  return client;
 }
 
 /** Repeats the check while the socket is open. One that cannot be made leaves it open. */

@@ -1,5 +1,5 @@
 /** Keeps a copy of the database away from the original's hosts: docs/formats/hsm-host.md, "The last commit". */
-import type { Commits } from '../hsm-host/last-commit.ts';
+import { type Commits, hostAheadRow } from '../hsm-host/last-commit.ts';
 import { outsideTerm } from '../platform/database/leader.ts';
 import type { PostgresStore } from '../platform/database/postgres/store.ts';
 import type { Rows } from '../platform/database/rows-contract.ts';
@@ -11,7 +11,7 @@ export const commitsForHosts = ({ gate }: Pick<PostgresStore, 'gate'>, rows: Row
     return gate.lastLine;
   },
   async lacks(line, host) {
-    const id = `host-ahead/${host}`;
+    const id = hostAheadRow(host);
     const [lacks, [record]] = await Promise.all([gate.lacks(line), rows.getTogether([[settingTable, id]])]);
     if (lacks === undefined || lacks === (record !== undefined)) return record !== undefined;
     const change = record ? settingTable.delete(record) : settingTable.insert(id, {});

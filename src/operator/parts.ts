@@ -29,7 +29,7 @@ export interface OperatorParts extends GateParts {
   readonly journal: Pick<Journal, 'size' | 'lastTime' | 'catchUp'>;
   /** How many entries were missing from the end of the journal at startup, according to the store. */
   readonly missingEntries: number;
-  readonly tree: Pick<ServerTree, 'status' | 'beforeAction'>;
+  readonly tree: Pick<ServerTree, 'status' | 'beforeAction' | 'confirmed'>;
   readonly server: ServerFacts;
   readonly backup: () => Promise<BackupStatus>;
   readonly engines: () => readonly EngineState[];
@@ -46,6 +46,8 @@ export interface ServerFacts {
   readonly started: number;
   /** Returns the URL that clients use. It is available once the server is listening. */
   readonly endpoint: () => string;
+  /** Returns the URL for other machines, or `given`, and the CA that it needs: tls/remote-endpoint.ts. */
+  readonly remoteEndpoint: (given?: string) => Promise<{ readonly endpoint: string; readonly ca?: string }>;
   /** The default Region in generated client profiles. */
   readonly region: string;
   readonly data: string;

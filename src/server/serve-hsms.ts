@@ -79,6 +79,10 @@ export async function serveHsms(
     address: hostAndPort({ ...settings.listen, port }),
     data,
     keyFile,
+    hostId: id,
+    key,
+    hasHadHsms: existsSync(hsmsPath(data)),
+    stop: () => stop({ exitCode: 0, refusal: undefined }),
     sealBesideData: dirname(settings.seal) === data,
     stopped,
   };

@@ -12,7 +12,7 @@ export async function newOwner() {
   const identity = await generateIdentity();
   return {
     recipient: await identityToRecipient(identity),
-    /** Returns the first profile in the output of an approved operation. */
+    /** Returns the access key for daily work in the output of an approved operation. */
     async open({
       EncryptedCredentials = '',
     }: {
@@ -21,8 +21,8 @@ export async function newOwner() {
       const decrypter = new Decrypter();
       decrypter.addIdentity(identity);
       const text = await decrypter.decrypt(armor.decode(EncryptedCredentials), 'text');
-      const [accessKeyId = '', secretAccessKey = ''] = text.match(/(?<= = )\S+/g) ?? [];
-      return { accessKeyId, secretAccessKey };
+      const { administrator, root } = JSON.parse(text);
+      return administrator ?? root;
     },
   };
 }

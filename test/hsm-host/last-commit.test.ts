@@ -67,7 +67,7 @@ test('a connected node leaves once it lacks the commit, but not because its data
     return typeof answer === 'boolean' ? answer : assert.fail();
   };
   const { promise, resolve } = Promise.withResolvers<Socket>();
-  const remote = new RemoteHost({ address, keyFile, warn: assert.fail });
+  const remote = new RemoteHost({ address, readKey: () => readPresharedKey(keyFile), warn: assert.fail });
   remote.dial({ problem: undefined, attach: resolve }, owner, { lastLine: 'own\n', lacks });
   await once(await promise, 'close');
   assert.deepEqual(answers, []);

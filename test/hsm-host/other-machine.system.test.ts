@@ -164,7 +164,10 @@ test('the key gives access only to HSM files and backups, and a wrong key gives 
     const warn = () => undefined;
     const address = { host, port: Number(port) };
     const client = new HostClient({ requestPair: () => undefined, machine: host });
-    new RemoteHost({ address, keyFile: withKey, warn }).dial(client, serverIdentity('a'));
+    new RemoteHost({ address, readKey: () => readPresharedKey(withKey), warn }).dial(
+      client,
+      serverIdentity('a'),
+    );
     return client;
   };
   const precious = join(folder.path, 'precious');
@@ -213,7 +216,7 @@ test('a peer with a trusted certificate instead of the key is not accepted as th
     );
     new RemoteHost({
       address,
-      keyFile: machine.keyFile,
+      readKey: () => readPresharedKey(machine.keyFile),
       warn: (_event, { reason }) => resolve(String(reason)),
     }).dial(client, serverIdentity('a'));
   });

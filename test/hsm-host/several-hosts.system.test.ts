@@ -125,7 +125,7 @@ test('HSMs on two hosts replicate once an administrator approves, even in unatte
     SubnetIds,
     TagList: [{ Key: 'lockholm:mode', Value: 'unattended' }],
   }));
-  await assert.rejects(user.createHsm(id, 'us-east-1d'), /names no machine for this account in us-east-1d/);
+  await assert.rejects(user.createHsm(id, 'us-east-1d'), /is no machine for this account in us-east-1d/);
   b.hsm = await user.join(id, a.hsm, b.zone);
   assert.match((await user.hsm(id, b.hsm))?.EniIp ?? '', /^127\.0\.0\.3:/);
   const admin = await user.login(id, b.hsm);

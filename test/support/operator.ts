@@ -99,6 +99,7 @@ export async function startOperator(options: TestOperatorOptions = {}): Promise<
       processId: 77,
       started: clock.time,
       endpoint: () => 'http://127.0.0.1:4566',
+      remoteEndpoint: async (endpoint = 'http://127.0.0.1:4566') => ({ endpoint }),
       region,
       data,
       seal: describedSeal(join(data, 'seal')),
@@ -115,6 +116,7 @@ export async function startOperator(options: TestOperatorOptions = {}): Promise<
     clockGuard: guard,
     tree: {
       status: async () => ({ checkpoint: undefined, problem: undefined }),
+      confirmed: () => Promise.reject(new Error('there is no tree')),
       beforeAction: async () => {},
     },
     sealedRules: () => 0,

@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { assertDefined } from '../../core/ids.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { parseAccountArgument } from '../id-arguments.ts';
-import { checkKeyOptions, deliverKey, type KeyOptions } from '../new-access-key.ts';
+import { checkKeyOptions, deliverKey, joinInput, type KeyOptions } from '../new-access-key.ts';
 import { callOperator } from '../operator-client.ts';
 import { addServerOptions } from '../program.ts';
 import { clientDefaults } from '../status.ts';
@@ -20,7 +20,7 @@ export function registerCreateAccessKey(account: Command): void {
     .option('--name <name>', 'a name for the key, shown in lists and by `lockholm audit who`');
   addServerOptions(withRequestOptions(addKeyOptions(command))).action(
     async (accountId: string, { name, ...options }: Options) => {
-      const input = { AccountId: accountId, Name: name };
+      const input = { AccountId: accountId, Name: name, ...(await joinInput(options)) };
       if (await writeRequest(options.data, 'CreateAccessKey', input, options)) return;
       const defaults = await clientDefaults(options.data);
       await checkKeyOptions(options, accountId);

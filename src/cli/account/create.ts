@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { assertDefined } from '../../core/ids.ts';
 import { newAccountId } from '../../platform/auth/accounts.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
-import { checkKeyOptions, deliverKey, type KeyOptions } from '../new-access-key.ts';
+import { checkKeyOptions, deliverKey, joinInput, type KeyOptions } from '../new-access-key.ts';
 import { callOperator } from '../operator-client.ts';
 import { addServerOptions } from '../program.ts';
 import { clientDefaults } from '../status.ts';
@@ -29,7 +29,7 @@ export function registerCreate(account: Command): void {
     );
   addServerOptions(withRequestOptions(addKeyOptions(command))).action(
     async ({ name, id, recipient, ...options }: Options) => {
-      const input = { Name: name, AccountId: id, Recipient: recipient };
+      const input = { Name: name, AccountId: id, Recipient: recipient, ...(await joinInput(options)) };
       if (
         await writeRequest(
           options.data,

@@ -2,9 +2,27 @@ import { type Command, Option } from 'commander';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { parsePath } from '../path-argument.ts';
 
-/** Adds the options that choose the profile and the credentials file for a new access key. */
+/** Adds the options that say where a new access key goes. */
 export const addKeyOptions = (command: Command): Command =>
   command
+    .addOption(
+      new Option(
+        '--out <file>',
+        'write the file for the owner’s lockholm account join, instead of showing the key',
+      )
+        .argParser(parsePath)
+        .conflicts(['request', 'profile', 'profileFile']),
+    )
+    .option(
+      '--url <url>',
+      'for that file: where the owner reaches the server (default: its own name and port)',
+      parseEndpoint,
+    )
+    .option(
+      '--ca <file>',
+      'for that file: the CA of that URL, if it is private and the server does not have it',
+      parsePath,
+    )
     .addOption(
       new Option('--profile <name>', 'name of the profile (default: lockholm-<account>)').conflicts(
         'request',
@@ -15,6 +33,16 @@ export const addKeyOptions = (command: Command): Command =>
         .argParser(parsePath)
         .conflicts('request'),
     );
+
+/** Returns the origin of a URL that has nothing else. */
+export function parseEndpoint(given: string): string {
+  const url = URL.parse(given);
+  if (url?.protocol.startsWith('http') && url.href === `${url.origin}/`) return url.origin;
+  throw new Failure(
+    'The server’s URL must be like https://keys.example.com:4566, without a path.',
+    EXIT_USAGE,
+  );
+}
 
 /** Keeps a private key that is given by mistake from being sent to the server, or repeated in the error. */
 export function parseRecipient(given: string): string {

@@ -22,7 +22,7 @@ export const addTrustOptions = (command: Command): Command =>
   command
     .option(
       '--key <key>',
-      'the verifier key of the server’s log, NAME+ID+KEY (default: the saved one, or else the one that comes with the evidence)',
+      'the verifier key of the server’s log, NAME+ID+KEY (default: the saved one or the profile’s, or else the one that comes with the evidence)',
     )
     .option(
       '--witness <key>',

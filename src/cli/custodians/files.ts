@@ -9,12 +9,11 @@ import { printJson } from '../output.ts';
 
 const MAX_LENGTH = 256 * 1024;
 
-export async function readText(path: string): Promise<string> {
+export async function readText(path: string, what = 'a request, a finding or rules'): Promise<string> {
   let text = '';
   for await (const chunk of (path === '-' ? process.stdin : createReadStream(path)).setEncoding('utf8')) {
     text += chunk;
-    if (text.length > MAX_LENGTH)
-      throw new Failure(`${path} is too large for a request, a finding or rules.`);
+    if (text.length > MAX_LENGTH) throw new Failure(`${path} is too large for ${what}.`);
   }
   return text;
 }

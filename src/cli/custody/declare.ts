@@ -48,7 +48,10 @@ export function registerDeclare(custody: Command): void {
       `the accounts whose owners run this server themselves, separated by commas; or ${NOBODY}`,
     )
     .option('--provider <name>', `who rents the machine out; ${NOBODY} if it is your own`)
-    .option('--root <names>', 'who administers the machine, separated by commas')
+    .option(
+      '--root <names>',
+      'who administers the machine: the operator’s people, or accounts; separated by commas',
+    )
     .option('--seal <name>', `who took the seal out of the machine; ${IN_MACHINE} if it stays there`)
     .option(
       '--law <name=law>',
@@ -96,7 +99,8 @@ export async function declare(
   if (accounts.length > 0)
     save(selfHostedReplacement(accounts.flatMap((name) => (name === NOBODY ? [] : known.accountId(name)))));
   const roots = names(answers.root);
-  if (roots.length > 0) save(rootReplacement(roots, host));
+  const tenants = roots.filter((name) => known.isTenant(name, file.facts));
+  if (roots.length > 0) save(rootReplacement(roots, host, tenants));
   const provider = answers.provider?.trim();
   if (provider) save(providerReplacement(provider, host, administrators(file.facts, host)));
   const keeper = answers.seal?.trim();
@@ -107,6 +111,8 @@ export async function declare(
   const obstacle = await applyToServer(path, data);
   if (options.json) printJson(file.facts);
   else print(`${file.facts.length} facts are declared in ${path}.${obstacle ? '' : ' They are in force.'}`);
+  for (const name of tenants)
+    printNotice(`${name} administers ${host} as a tenant, and not for the operator.`);
   if (obstacle) printNotice(obstacle);
 }
 

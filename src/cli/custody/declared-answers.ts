@@ -25,10 +25,17 @@ export const providerReplacement = (
       : [party(provider, 'host-provider', provider), { fact: 'provider', party: provider, host }],
 });
 
-/** Declares the host's administrators, as parties of the operator. */
-export const rootReplacement = (names: readonly string[], host: string): Replacement => ({
-  instead: [{ fact: 'root', host }],
-  facts: names.flatMap((name) => [party(name, 'root', 'operator'), { fact: 'root', party: name, host }]),
+/** Declares the host's administrators. They are parties of the operator, except those in `tenants`. */
+export const rootReplacement = (
+  names: readonly string[],
+  host: string,
+  tenants: readonly string[] = [],
+): Replacement => ({
+  instead: [{ fact: 'root', host }, ...tenants.map((name) => ({ fact: 'party', party: name }))],
+  facts: names.flatMap((name) => [
+    tenants.includes(name) ? party(name, TENANT, TENANT) : party(name, 'root', OPERATOR),
+    { fact: 'root', party: name, host },
+  ]),
 });
 
 /** Declares who took the seal off the machine at time `at`. `keeper` is `here` if the seal stays on the machine. */

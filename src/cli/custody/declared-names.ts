@@ -2,7 +2,8 @@
 
 import { didYouMean } from '../../core/did-you-mean.ts';
 import { parseAccountId } from '../../core/ids.ts';
-import { builtInParties } from '../../custody/collect/names.ts';
+import { builtInParties, OWNER } from '../../custody/collect/names.ts';
+import { TENANT } from '../../custody/facts.ts';
 import type { Custodians } from '../../operator/custodians/operations/describe-custodians.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { askServer } from '../operator-client.ts';
@@ -41,6 +42,17 @@ export class DeclaredNames {
     const found = accounts?.find(({ AccountId, Name }) => AccountId === name || Name === name);
     if (found === undefined) throw this.#unknown('account', name, this.#accountNames);
     return found.AccountId;
+  }
+
+  /** Whether the name is that of an account or a declared tenant. Throws Failure for a word that means every tenant. */
+  isTenant(name: string, facts: readonly DeclaredItem[]): boolean {
+    if (parseAccountId(name) || this.#accountNames.includes(name)) return Boolean(this.accountId(name));
+    if (facts.some(({ party, kind }) => party === name && kind === TENANT)) return true;
+    if (name !== TENANT && name !== OWNER) return false;
+    throw new Failure(
+      `Instead of ${name}, give the name or id of its account: lockholm account list`,
+      EXIT_USAGE,
+    );
   }
 
   /** Returns the name if it is that of a party or group. Throws Failure otherwise. */

@@ -1,9 +1,9 @@
 /** Reaches the cluster of a key store: its description through CloudHSM's API, and its HSMs as their administrator. */
-import { isIPv4 } from 'node:net';
 import * as cloudhsm from '../../core/shapes/cloudhsmv2.ts';
 import type { HsmAddress } from '../../hsm/client/connection.ts';
 import { randomPassword } from '../../hsm/client/password.ts';
 import { userRoles } from '../../hsm/protocol/values.ts';
+import { isOwnAddress } from '../../hsm-host/own-address.ts';
 import { HSM_PASSWORD } from '../../settings/hsm-variables.ts';
 import type { ApiClient } from '../api-client.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
@@ -51,10 +51,7 @@ export const hsmText = ({ HsmId, State, StateMessage = '' }: cloudhsm.Hsm): stri
 export function trustedAddress({ EniIp = '' }: cloudhsm.Hsm, host: string | undefined): HsmAddress {
   const reported = parseAddress(EniIp);
   if (host !== undefined) return onNamedHost(reported, host);
-  const isLoopback = isIPv4(reported.host)
-    ? reported.host.startsWith('127.')
-    : ['localhost', '::1'].includes(reported.host);
-  if (isLoopback) return reported;
+  if (reported.host === 'localhost' || isOwnAddress(reported.host)) return reported;
   throw new Failure(
     `The server reports an HSM on ${reported.host}. The machine of the HSMs gets all keys, so name the one that you ` +
       'expect: run the command again with --hsms-on HOST, or HOST,HOST for two.',

@@ -34,10 +34,7 @@ export function registerCreate(keyStore: Command): void {
         'where that folder is, for the custody report (default: detected)',
       ).choices(secretsLocations),
     )
-    .option(
-      '--hsms-on <host>',
-      'the machine of the HSMs, or several with commas, if you do not reach them on a loopback address',
-    )
+    .option('--hsms-on <host>', 'the machine of the HSMs, or several with commas, unless it is this one')
     .option(
       '--device <name>',
       'generate and use its keys inside this PKCS#11 device: docs/operate/devices.md',

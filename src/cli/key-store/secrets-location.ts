@@ -1,6 +1,6 @@
 import { lookup } from 'node:dns/promises';
-import { networkInterfaces } from 'node:os';
 import type { SecretsLocation } from '../../core/secrets-tag.ts';
+import { isOwnAddress } from '../../hsm-host/own-address.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 
 /**
@@ -18,9 +18,6 @@ export async function locateThisMachine(server: string, hsm: string): Promise<Se
 }
 
 async function isLocal(host: string): Promise<boolean> {
-  const own = Object.values(networkInterfaces()).flatMap((each = []) => each.map(({ address }) => address));
   const found = await lookup(host.replace(/^\[|\]$/g, ''), { all: true }).catch(() => []);
-  return found.some(
-    ({ address }) => address.startsWith('127.') || ['0.0.0.0', '::', ...own].includes(address),
-  );
+  return found.some(({ address }) => isOwnAddress(address));
 }

@@ -51,6 +51,7 @@ import {
   unlockName,
 } from './names.ts';
 import type { KnownBackup, Machine } from './sources.ts';
+import { claimedMachines } from './tenant-machines.ts';
 
 export interface ClusterParts {
   readonly rows: Rows;
@@ -119,6 +120,10 @@ export class Clusters implements HsmFacts {
       each.elsewhere === undefined ? [[machine.host]] : machinesOf(each).map(({ names }) => names),
     );
     const sharing = sharingOf(own, all, family, backups, material);
+    const claimed = await claimedMachines(
+      rows,
+      all.filter((each) => each.family === own.family),
+    );
     return family
       .map((row): HsmCluster => {
         const cluster = this.#withActualMode(row);
@@ -135,6 +140,7 @@ export class Clusters implements HsmFacts {
             device: { name: cluster.device, host: hostOf(cluster.elsewhere), isErased },
           }),
           members,
+          ...(claimed.length > 0 && { claimed }),
           hasFirstKey: members.length > 0 && (cluster.clusterKeys?.length ?? 1) === 1,
           sharing: cluster.id === own.id ? sharing : [],
           savedSecrets: this.#savedSecrets(cluster, all, hostOf),

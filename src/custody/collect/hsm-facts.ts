@@ -50,6 +50,15 @@ export interface HsmSharing {
   readonly role: 'may restore' | 'restored' | 'restored earlier' | 'source' | 'founder';
 }
 
+/** A machine that an account added as its own. The server cannot verify that. */
+export interface ClaimedMachine {
+  readonly host: string;
+  readonly account: AccountId;
+  /** The caller's ARN, and the time in milliseconds since the epoch. */
+  readonly by: string;
+  readonly time: number;
+}
+
 export interface HsmCluster {
   readonly id: string;
   /** `unattended`: the storage key of its HSMs is wrapped to their machine's seal too. */
@@ -62,6 +71,8 @@ export interface HsmCluster {
   readonly isOnOwnMachine?: boolean;
   /** Whether the HSMs still authenticate with the cluster key that their host could read before activation. */
   readonly hasFirstKey?: boolean;
+  /** Those of the whole family, because it shares its past. */
+  readonly claimed?: readonly ClaimedMachine[];
   readonly sharing?: readonly HsmSharing[];
   readonly savedSecrets?: readonly SavedSecrets[];
   /** The HSMs that have not been deleted. */

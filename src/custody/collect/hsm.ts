@@ -46,6 +46,10 @@ export const mayHaveUnknownExports = (
     ({ material, cluster }) => material.id === id && cluster.extractable && cluster.mayHaveUnknownExports,
   );
 
+/** Returns the machines that count as those of the key's owner, because it added them. */
+export const claimsOf = ({ key, cluster: { claimed = [] } }: ClusterWithMaterial) =>
+  claimed.filter(({ account }) => account === key.account);
+
 interface HsmContext {
   readonly accessPeriods: readonly AccessPeriod[];
   readonly people: People;
@@ -64,9 +68,18 @@ export function hsmFacts(given: HsmContext, holding: ClusterWithMaterial): reado
   const supposed = cluster.isOnOwnMachine
     ? withBasis(assumed('the question'), { fact: 'root', party: given.tenant, host: OWN_MACHINE })
     : [];
-  const context = { ...given, people: given.people.with(supposed) };
+  const claimed = claimsOf(holding).flatMap(({ host, by, time }) =>
+    withBasis({ basis: 'declared', by, at: toIsoTime(time) }, { fact: 'root', party: given.tenant, host }),
+  );
+  const context = {
+    ...given,
+    people: given.people.with([...supposed, ...claimed]),
+    // A machine is added before it gets an HSM, so the claim covers all of its past.
+    accessPeriods: given.accessPeriods.map((period) => ({ ...period, people: period.people.with(claimed) })),
+  };
   return [
     ...supposed,
+    ...claimed,
     ...usersOf(context, holding).facts,
     ...withBasis(enforced('the front, which has no call that returns material', context.machine.host), {
       fact: 'extractable',

@@ -7,7 +7,7 @@ import { toIsoTime } from '../basis.ts';
 import type { Collected } from '../collect/collector.ts';
 import { exportsOfMaterial, type HsmExport } from '../collect/copies.ts';
 import { backupsWith } from '../collect/earlier-keys.ts';
-import { mayHaveUnknownExports } from '../collect/hsm.ts';
+import { claimsOf, mayHaveUnknownExports } from '../collect/hsm.ts';
 import type { HsmSharing } from '../collect/hsm-facts.ts';
 import type { KeyHistory, MaterialHistory } from '../collect/key-history.ts';
 import { credentialName, devicePinName, sseS3Name, XKS_PROVIDER } from '../collect/names.ts';
@@ -60,6 +60,14 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
       `${ASSUMES} nobody copied the cluster key of ${id} before its activation, when its host could read it. With a copy, one can impersonate its HSMs and receive passwords. To replace it: lockholm hsm cluster-key replace`,
   ),
   ...unsavedSecretsNotes(collected),
+  ...new Set(
+    collected.holdings
+      .flatMap(claimsOf)
+      .map(
+        ({ host, by, time }) =>
+          `${ASSUMES} the HSM machine ${host} is the tenant’s, because ${by} added it at ${new Date(time).toISOString()}. A thief of that credential, or an operator who saw or created it, could have added their own. If you do not know the machine, treat its keys as stolen: lockholm hsm machine list`,
+      ),
+  ),
   ...(isLockedHere(collected)
     ? [
         'Its HSMs are locked, but a locked software HSM has nothing that its machine lacks: whoever runs the machine can impersonate it at the next unlock, and has the keys from then on. To prevent that, run the HSMs on the tenant’s own machine: docs/use/hsms-on-your-machine.md.',

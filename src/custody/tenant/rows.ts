@@ -17,6 +17,7 @@ const tables: Readonly<Record<Ownership, readonly string[]>> = {
       'iam-name',
       'hsm-cluster',
       'hsm-backup',
+      'hsm-machine',
       'export-receipt',
       'key-store',
       'external-key-store',

@@ -1,9 +1,7 @@
 /** A new access key as its creation answers it: the only time that its secret is seen. */
 
-import { encryptToRecipient } from '../../core/age.ts';
 import type { NewAccessKey } from '../../platform/auth/access-keys.ts';
 import { accessKeyId, structure, type ValueOf } from '../../platform/service/operator/shapes.ts';
-import { credentialsSection } from './aws-files.ts';
 
 /** A new access key in the response that creates it. This is the only time that its secret is revealed. */
 export const accessKeySecret = structure({
@@ -17,17 +15,3 @@ export const secretOf = (key: NewAccessKey): AccessKeySecret => ({
   AccessKeyId: key.accessKeyId,
   SecretAccessKey: key.secret,
 });
-
-/** Returns a file of AWS credentials with these profiles, encrypted to an age recipient. */
-export const encryptProfiles = (
-  recipient: string,
-  profiles: Readonly<Record<string, NewAccessKey>>,
-): Promise<string> =>
-  encryptToRecipient(
-    recipient,
-    Object.entries(profiles)
-      .map(([name, { accessKeyId, secret }]) =>
-        credentialsSection(name, { accessKeyId, secretAccessKey: secret }),
-      )
-      .join('\n'),
-  );

@@ -1,3 +1,4 @@
+import { encryptToRecipient } from '../../core/age.ts';
 import { validationError } from '../../core/errors.ts';
 import { assertDefined, parseAccountId, rootArn } from '../../core/ids.ts';
 import { newRootAccessKey } from '../../platform/auth/access-keys.ts';
@@ -9,22 +10,30 @@ import { operatorOperation } from '../../platform/service/operator/operation.ts'
 import { accountId, displayName, isoTime, structure, text } from '../../platform/service/operator/shapes.ts';
 import { effectsChanged } from '../custodians/gate.ts';
 import type { OperatorParts } from '../parts.ts';
-import { accessKeySecret, encryptProfiles, secretOf } from './access-key-secret.ts';
+import { accessKeySecret, secretOf } from './access-key-secret.ts';
+import { formatJoinFile, joinEffects, joinMemberNames, joinMembers } from './joining.ts';
 
 /** Creates another root access key, to replace a lost one or to rotate one without downtime. */
 export const createAccessKey = (parts: OperatorParts) =>
   operatorOperation({
     name: 'CreateAccessKey',
-    input: structure({ AccountId: accountId, Name: displayName }, ['Name']),
-    /** With custodians, an age file replaces `AccessKey`. */
-    output: structure({ AccessKey: accessKeySecret, AccountId: accountId, EncryptedCredentials: text }, [
-      'AccessKey',
-      'AccountId',
-      'EncryptedCredentials',
+    input: structure({ AccountId: accountId, Name: displayName, ...joinMembers }, [
+      'Name',
+      ...joinMemberNames,
     ]),
+    /** With custodians, the encrypted join file replaces `AccessKey`. */
+    output: structure(
+      {
+        AccessKey: accessKeySecret,
+        AccountId: accountId,
+        JoinFile: { type: 'string', sensitive: true },
+        EncryptedCredentials: text,
+      },
+      ['JoinFile', 'AccessKey', 'AccountId', 'EncryptedCredentials'],
+    ),
     readOnly: false,
     approval: {
-      async describe({ AccountId, Name }) {
+      async describe({ AccountId, Name, ...join }) {
         const account = (await parts.rows.get(accountTable, AccountId))?.value;
         if (account === undefined) throw noSuchAccount(AccountId);
         const { stored, recipient } = await findRecipient(parts, AccountId);
@@ -32,12 +41,13 @@ export const createAccessKey = (parts: OperatorParts) =>
         const effects = [
           `Create a root access key${named} for account ${AccountId} (${JSON.stringify(account.name)}).`,
           encryptionTo(recipient),
+          ...joinEffects(join),
         ];
         return { effects, accounts: [account.id], boundTo: [stored.version] };
       },
     },
-    audit: ['AccountId', 'Name'],
-    async run({ AccountId, Name }, call) {
+    audit: ['AccountId', 'Name', 'Endpoint'],
+    async run({ AccountId, Name, ...join }, call) {
       const { rows, engine, clock } = parts;
       const id = assertDefined(parseAccountId(AccountId), 'account id');
       const account = await rows.get(accountTable, id);
@@ -46,13 +56,15 @@ export const createAccessKey = (parts: OperatorParts) =>
       call.record.resources.push(rootArn(id));
       call.record.responseElements = { accountId: id, accessKeyId: made.accessKeyId };
       const change = joinChanges(accountTable.expect(account), made.change);
+      const joinFile = () => formatJoinFile(parts, join, account.value, { root: made });
       if (call.approved === undefined) {
+        const file = join.WithJoinFile && { JoinFile: await joinFile() };
         await call.commit(change);
-        return { AccessKey: secretOf(made) };
+        return { AccessKey: secretOf(made), ...file };
       }
       const { stored, recipient } = await findRecipient(parts, id);
       if (!call.approved.statement.effects.includes(encryptionTo(recipient))) throw effectsChanged();
-      const EncryptedCredentials = await encryptProfiles(recipient, { [`lockholm-${id}-root`]: made });
+      const EncryptedCredentials = await encryptToRecipient(recipient, await joinFile());
       await call.commit(joinChanges(change, recipientTable.expect(stored)));
       return { AccountId, EncryptedCredentials };
     },

@@ -1,3 +1,4 @@
+import { encryptToRecipient } from '../../core/age.ts';
 import { ServiceError, validationError } from '../../core/errors.ts';
 import { type AccountId, assertDefined, parseAccountId, rootArn } from '../../core/ids.ts';
 import { getAccount, newAccount, newAccountId } from '../../platform/auth/accounts.ts';
@@ -12,12 +13,13 @@ import { OPERATOR_ACCOUNT, operatorOperation } from '../../platform/service/oper
 import { accountId, displayName, structure, text } from '../../platform/service/operator/shapes.ts';
 import { noCustodians } from '../custodians/gate.ts';
 import type { OperatorParts } from '../parts.ts';
-import { accessKeySecret, encryptProfiles, secretOf } from './access-key-secret.ts';
+import { accessKeySecret, secretOf } from './access-key-secret.ts';
+import { formatJoinFile, joinEffects, joinMemberNames, joinMembers } from './joining.ts';
 
 /**
  * Creates an account with an administrator, and access keys for it and the root. Only this response has the secrets.
  */
-export const createAccount = ({ rows, engine, clock }: OperatorParts) =>
+export const createAccount = (parts: OperatorParts) =>
   operatorOperation({
     name: 'CreateAccount',
     input: structure(
@@ -26,8 +28,9 @@ export const createAccount = ({ rows, engine, clock }: OperatorParts) =>
         /** Default: a random id. */
         AccountId: accountId,
         Recipient: ageRecipient,
+        ...joinMembers,
       },
-      ['Name', 'AccountId', 'Recipient'],
+      ['Name', 'AccountId', 'Recipient', ...joinMemberNames],
     ),
     output: structure(
       {
@@ -36,31 +39,34 @@ export const createAccount = ({ rows, engine, clock }: OperatorParts) =>
         /** The access key of the account's root. */
         AccessKey: accessKeySecret,
         Administrator: structure({ UserName: text, AccessKey: accessKeySecret }),
-        /** With custodians, this age file replaces both keys. */
+        JoinFile: { type: 'string', sensitive: true },
+        /** With custodians, the encrypted join file replaces both keys. */
         EncryptedCredentials: text,
       },
-      ['AccessKey', 'Administrator', 'EncryptedCredentials'],
+      ['AccessKey', 'Administrator', 'JoinFile', 'EncryptedCredentials'],
     ),
     readOnly: false,
     approval: {
-      async describe({ Name, AccountId, Recipient }) {
+      async describe({ Name, AccountId, Recipient, ...join }) {
         const id = requestedId(AccountId);
         if (id === undefined) throw validationError('With custodians, a new account needs an id.');
         if (Recipient === undefined)
           throw validationError(
-            "With custodians, a new account needs its owner's age recipient (--recipient).",
+            "With custodians, a new account needs its owner's age recipient (--recipient). The owner gets one with: lockholm account join --new-key",
           );
-        if ((await getAccount(rows, id)) !== undefined) throw alreadyExists(id);
+        if ((await getAccount(parts.rows, id)) !== undefined) throw alreadyExists(id);
         await requireRecipient(Recipient);
         const effects = [
           `Create account ${id}, named ${JSON.stringify(Name ?? id)}.`,
           `Encrypt its access keys to ${Recipient}. The holder of that age key owns the account.`,
+          ...joinEffects(join),
         ];
         return { effects, accounts: [id], boundTo: [] };
       },
     },
-    audit: ['Name', 'AccountId', 'Recipient'],
+    audit: ['Name', 'AccountId', 'Recipient', 'Endpoint'],
     async run(input, call) {
+      const { rows, engine, clock } = parts;
       const id = requestedId(input.AccountId) ?? randomId();
       if ((await getAccount(rows, id)) !== undefined) throw alreadyExists(id);
       const made = await newAccount(engine, clock, id, input.Name ?? id);
@@ -73,18 +79,22 @@ export const createAccount = ({ rows, engine, clock }: OperatorParts) =>
         administratorAccessKeyId: administrator.accessKey.accessKeyId,
       };
       const change = joinChanges(made.change, administrator.change);
+      const joinFile = () =>
+        formatJoinFile(parts, input, made.account, {
+          administrator: administrator.accessKey,
+          root: made.accessKey,
+        });
       const { Recipient: recipient } = input;
       if (recipient !== undefined) {
         if (call.approved === undefined) throw noCustodians();
-        const EncryptedCredentials = await encryptProfiles(recipient, {
-          [`lockholm-${id}`]: administrator.accessKey,
-          [`lockholm-${id}-root`]: made.accessKey,
-        });
+        const EncryptedCredentials = await encryptToRecipient(recipient, await joinFile());
         await call.commit(joinChanges(change, recipientTable.insert(id, { recipient })));
         return { AccountId: id, Name: made.account.name, EncryptedCredentials };
       }
+      const file = input.WithJoinFile && { JoinFile: await joinFile() };
       await call.commit(change);
       return {
+        ...file,
         AccountId: id,
         Name: made.account.name,
         AccessKey: secretOf(made.accessKey),

@@ -5,8 +5,8 @@ import type { Log } from '../../core/log.ts';
 import { HostClient } from '../../hsm-host/client.ts';
 import { HsmHosts } from '../../hsm-host/hosts.ts';
 import type { Commits } from '../../hsm-host/last-commit.ts';
-import { serverIdentity } from '../../hsm-host/preshared-key.ts';
-import { RemoteHost } from '../../hsm-host/remote-host.ts';
+import { readPresharedKey, serverIdentity } from '../../hsm-host/preshared-key.ts';
+import { RemoteHost, remoteHsmClient } from '../../hsm-host/remote-host.ts';
 import { commitsForHosts } from '../../log/host-commits.ts';
 import { ensureIdentity } from '../../log/identity.ts';
 import { outsideTerm } from '../../platform/database/leader.ts';
@@ -32,22 +32,16 @@ export function createHsmHosts(settings: Settings, requestLocal: () => void, log
   );
 }
 
-function remoteClient({ address, peerAddress, key, zones, account }: HsmHostSetting, log: Log): HostClient {
-  const remote = new RemoteHost({
-    address,
-    peerAddress,
-    keyFile: key,
-    warn: (event, facts) => log.warn(event, facts),
-  });
-  const client: HostClient = new HostClient({
-    machine: address.host,
-    zones,
-    account,
-    requestPair: (identity, commits) => remote.dial(client, identity, commits),
-    route: (hsmId, from) => remote.route(hsmId, from),
-  });
-  return client;
-}
+const remoteClient = ({ address, peerAddress, key, zones, account }: HsmHostSetting, log: Log): HostClient =>
+  remoteHsmClient(
+    {
+      address,
+      peerAddress,
+      readKey: () => readPresharedKey(key),
+      warn: (event, facts) => log.warn(event, facts),
+    },
+    { zones, account },
+  );
 
 /**
  * Returns a node's client for `lockholm volume host` (docs/decisions/volume-host.md), or undefined without `--volume-host`.
@@ -62,7 +56,8 @@ function remoteVolumeHost(
   if (address === null) return undefined;
   const identity = Promise.withResolvers<string>();
   const warn = (event: string, facts: Readonly<Record<string, unknown>>) => log.warn(event, facts);
-  const remote = new RemoteHost({ kind: VOLUME_HOST, address, keyFile, warn });
+  const readKey = () => readPresharedKey(keyFile, VOLUME_HOST);
+  const remote = new RemoteHost({ kind: VOLUME_HOST, address, readKey, warn });
   const dial = async (): Promise<void> => remote.dial(client, await identity.promise, commits);
   const client: VolumeClient = new VolumeClient(() => void outsideTerm(dial), {
     machine: address.host,

@@ -11,6 +11,7 @@ import { applyInitFile } from '../../operator/init/start.ts';
 import { placeOperatorSocket } from '../../operator/socket.ts';
 import { authorityPath } from '../../operator/tls/authority-files.ts';
 import { renewLocalAuthority } from '../../operator/tls/local-authority.ts';
+import { remoteEndpoint } from '../../operator/tls/remote-endpoint.ts';
 import { storeAuthority } from '../../operator/tls/stored-authority.ts';
 import { openTrustList } from '../../operator/tls/trust-list.ts';
 import { answerLocalStackHealth } from '../../platform/api/dev-protocol.ts';
@@ -61,7 +62,12 @@ export async function startListening(front: ServingFront) {
   const common = { pipeline, log, unready, degraded };
   const ensure = ensureAccount(rows, events);
   const signatures = authenticatorOf(front, ensure);
-  const operator = await startOperator(monitoring, { endpoint: () => endpoint, adminEndpoint, region });
+  const operator = await startOperator(monitoring, {
+    endpoint: () => endpoint,
+    remoteEndpoint: (given) => remoteEndpoint(settings, { local: endpoint, chain: tls?.current.cert, given }),
+    adminEndpoint,
+    region,
+  });
 
   const limits = {
     connections: settings.maxConnections,

@@ -13,7 +13,7 @@ import { s3Service } from '../../services/s3/index.ts';
 import type { MonitoredFront } from './monitoring.ts';
 
 /** The URLs of the API and of `--admin-listen`. The first is known once the server listens. */
-type Endpoints = Pick<ServerFacts, 'endpoint' | 'adminEndpoint' | 'region'>;
+type Endpoints = Pick<ServerFacts, 'endpoint' | 'remoteEndpoint' | 'adminEndpoint' | 'region'>;
 
 export async function startOperator(front: MonitoredFront, endpoints: Endpoints): Promise<Service> {
   const { rows, engine, clock, audit, host, jobs, tree, joined } = front;

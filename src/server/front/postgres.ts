@@ -81,18 +81,10 @@ export async function waitForRestore(postgres: PostgresStore | undefined, settin
 }
 
 /** Returns, by name, the services that would keep data on a node's disk, with the condition under which they are refused. */
-export function refusedServices({
-  store,
-  objects,
-  hsmHost,
-  hsmHosts,
-  volumeHost,
-}: Settings): ReadonlyMap<string, string> {
+export function refusedServices({ store, objects, volumeHost }: Settings): ReadonlyMap<string, string> {
   const refused = new Map<string, string>();
   if (store === null) return refused;
   if (objects === null) refused.set('s3', 'On nodes without the setting --objects');
-  if (hsmHost === null && hsmHosts.length === 0)
-    refused.set('cloudhsm', 'On nodes without the setting --hsm-host');
   if (volumeHost === null)
     for (const name of ['ec2', 'ebs']) refused.set(name, 'On nodes without the setting --volume-host');
   return refused;

@@ -35,6 +35,8 @@ export interface CloudHsm {
   serves(region: Region): boolean;
   /** The devices of the server's own machine. */
   devices(): readonly Device[];
+  /** The networks in which the machines of tenants may be. */
+  allowList(): readonly string[];
   /** To be called after a change of the cluster's row, so that the HSMs are brought into line with it. */
   reconcile(cluster: string): void;
 }

@@ -11,7 +11,7 @@ import { resourceNotFound } from './errors.ts';
 
 /**
  * Written by every change that counts towards the quotas of `<account>/<region>`, so that concurrent ones conflict.
- * Copies of backups write `<account>/copies`.
+ * Copies of backups write `<account>/copies`, and new machines `<account>/machines`.
  */
 export const hsmLimitTable = defineTable<Record<string, never>>({
   name: 'hsm-limit',

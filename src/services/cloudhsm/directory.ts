@@ -13,6 +13,7 @@ import type { CloudHsm } from './cloudhsm.ts';
 import { certificationOf, firstKeyOf, hasExpired } from './cluster/certificates.ts';
 import { clusterState, isServing } from './cluster/describe.ts';
 import type { ClusterRecord, HsmRecord } from './cluster.ts';
+import { isAllowedAddress, isTenantMachine, notAllowed } from './machines/machine.ts';
 import { addressOf } from './rules/addresses.ts';
 
 export interface HsmEntry {
@@ -20,6 +21,8 @@ export interface HsmEntry {
   readonly zone: string;
   /** The TCP address. TLS terminates inside the HSM (hsm/client/connection.ts). */
   readonly address: HsmAddress;
+  /** Why the server must not connect to that address, if so. */
+  readonly refusal?: string;
   /** Undefined while the state is not known. */
   readonly state: HsmState | undefined;
   /** Whether the HSM is ACTIVE and can be used now. */
@@ -101,10 +104,14 @@ export class ClusterDirectory {
   #hsm(cluster: ClusterRecord, hsm: HsmRecord): HsmEntry {
     const { host } = this.#parts;
     const identity = host.status(hsm.id)?.identity ?? Buffer.alloc(0);
+    const address = addressOf(cluster, hsm, this.#parts);
+    const isForbidden =
+      isTenantMachine(hsm.machine) && !isAllowedAddress(address.host, this.#parts.allowList());
     return {
       id: hsm.id,
       zone: hsm.zone,
-      address: addressOf(cluster, hsm, this.#parts),
+      address,
+      ...(isForbidden && { refusal: notAllowed(address.host) }),
       state: host.state(hsm.id),
       serves: isServing(cluster, hsm, host),
       certification: cluster.initialization && certificationOf(cluster.initialization),

@@ -7,6 +7,7 @@ import { clusterTable, hsmsByAddress } from './cluster.ts';
 import { hsmLimitTable } from './clusters.ts';
 import { effects } from './effects.ts';
 import { notSupported } from './errors.ts';
+import { tenantMachineTable } from './machines/machine.ts';
 import * as operations from './operations/index.ts';
 import { addExportReceipt } from './operator/add-export-receipt.ts';
 import { backUpHsmClusters } from './operator/back-up-hsm-clusters.ts';
@@ -40,7 +41,7 @@ export const cloudHsmService = defineService({
     unavailable: 'CloudHsmServiceException',
     unsupported: notSupported,
   },
-  tables: [clusterTable, hsmBackupTable, hsmsByAddress, hsmLimitTable],
+  tables: [clusterTable, hsmBackupTable, hsmsByAddress, hsmLimitTable, tenantMachineTable],
   resources: [clusterResource, backupResource],
   operations: Object.values(operations),
   effects,
@@ -70,6 +71,8 @@ export {
 } from './cluster.ts';
 export { Clusters } from './clusters.ts';
 export { clusterIdIn } from './ids.ts';
+export { isTenantMachine, type TenantMachine, tenantMachineTable } from './machines/machine.ts';
+export { addHsmMachine, listHsmMachines, removeHsmMachine } from './machines/operations.ts';
 export type { SavedCluster } from './operator/cluster-backups.ts';
 export type { ClusterImage, ClusterImages, StaleCluster } from './operator/cluster-images.ts';
 export { deviceStates } from './operator/hsm-inventory.ts';

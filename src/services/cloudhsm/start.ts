@@ -1,6 +1,7 @@
 /** Connects CloudHSM with database, journal, jobs and the host of the HSMs. */
 
 import type { Clock } from '../../core/clock.ts';
+import { repeat } from '../../core/repeat.ts';
 import type { HsmHosts } from '../../hsm-host/hosts.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { EventsOf } from '../../platform/service/events.ts';
@@ -16,6 +17,8 @@ import { clusterTable } from './cluster.ts';
 import { Clusters } from './clusters.ts';
 import { ClusterDirectory } from './directory.ts';
 import type { ClusterEventName } from './events.ts';
+import { MachineConnections } from './machines/connections.ts';
+import { tenantMachineTable } from './machines/machine.ts';
 import { ClusterBackups } from './operator/cluster-backups.ts';
 import { ClusterImages } from './operator/cluster-images.ts';
 import { type ClusterJobs, clusterTimers } from './timers.ts';
@@ -28,6 +31,7 @@ export interface CloudHsmParts {
   readonly settings: Pick<ServiceSettings, 'hsmNetwork' | 'hsmPort' | 'regions'>;
   readonly authorizer: CloudHsm['authorizer'];
   readonly devices?: CloudHsm['devices'];
+  readonly allowList?: CloudHsm['allowList'];
   readonly log: ClusterLog;
 }
 
@@ -41,6 +45,7 @@ export function bindCloudHsm({
   events: own,
   authorizer,
   devices = () => [],
+  allowList = () => [],
 }: CloudHsmParts) {
   const cloudHsm: CloudHsm = {
     rows,
@@ -54,6 +59,7 @@ export function bindCloudHsm({
     authorizer,
     serves: (region) => settings.regions.length === 0 || settings.regions.includes(region),
     devices,
+    allowList,
     reconcile: (cluster) => reconciler.reconcile(cluster),
   };
   const reconciler = new Reconciler(cloudHsm, log);
@@ -77,6 +83,18 @@ export const cloudHsmJobs = (parts: CloudHsm) =>
     },
   });
 
+const ALLOW_LIST_MS = 2_000;
+
+async function followMachines(platform: Platform): Promise<MachineConnections> {
+  const machines = new MachineConnections(platform);
+  platform.feed.watch(tenantMachineTable, (changes) =>
+    changes === 'unknown' ? machines.load() : Promise.all(changes.map(({ id }) => machines.load(id))),
+  );
+  await machines.load();
+  platform.onReady(() => platform.closing.defer(repeat(ALLOW_LIST_MS, () => machines.refresh())));
+  return machines;
+}
+
 /** Starts CloudHSM, and offers its clusters to the custom key stores of KMS. */
 export async function startCloudHsm(platform: Platform) {
   const { log, hsmHost: host, live } = platform;
@@ -85,8 +103,15 @@ export async function startCloudHsm(platform: Platform) {
     cloudHsm,
     clusters: directory,
     reconciler,
-  } = bindCloudHsm({ ...platform, host, settings: live.current, devices: () => live.current.devices });
+  } = bindCloudHsm({
+    ...platform,
+    host,
+    settings: live.current,
+    devices: () => live.current.devices,
+    allowList: () => live.current.hsmAllowList,
+  });
   useClusters(directory);
+  const machines = await followMachines(platform);
   platform.closing.defer(() => reconciler.stop());
   platform.onReady(() => {
     platform.feed.watch(clusterTable, (changes) => {
@@ -104,6 +129,7 @@ export async function startCloudHsm(platform: Platform) {
   return {
     ...cloudHsm,
     directory,
+    machines,
     reconciler,
     clusterBackups,
     images: new ClusterImages(cloudHsm, platform.live.current.data),

@@ -9,6 +9,8 @@ export interface HsmMember {
   /** Its availability zone. */
   readonly zone: string;
   readonly address: HsmAddress;
+  /** Why the server must not connect to that address, if so. */
+  readonly refusal?: string;
   /** Whether its CloudHSM state is ACTIVE and it currently responds. */
   readonly serves: boolean;
   /** The state that the HSM reports, or undefined if unknown. */

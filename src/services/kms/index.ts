@@ -124,6 +124,7 @@ export {
   keyStoreRowId,
   keyStoreTable,
 } from './key-store.ts';
+export { isPublicAddress } from './key-stores/external/addresses.ts';
 export { isProxyOutage } from './key-stores/external/failures.ts';
 export { KeyStores } from './key-stores.ts';
 export type { StoredKey } from './keys.ts';
@@ -149,5 +150,4 @@ export { isPermanent, isUsableMaterial } from './rules/imported-material.ts';
 export { stateOf } from './rules/key-states.ts';
 export { hideDecryptionCause } from './rules/key-use.ts';
 export { DESTROY, ERASE, EXPIRE } from './timers.ts';
-
 export { kmsProblems };

@@ -7,6 +7,7 @@ import { ConsoleSessions } from '../../platform/auth/console-sessions.ts';
 import { defineService } from '../../platform/service/definition.ts';
 import type { Platform } from '../../platform/service/platform.ts';
 import { noResource } from '../../platform/service/resolvers.ts';
+import { addHsmMachine, cloudHsmService, listHsmMachines, removeHsmMachine } from '../cloudhsm/index.ts';
 import { cloudTrailService } from '../cloudtrail/index.ts';
 import { ec2Service, getVolumeConnection, revokeVolumeConnection } from '../ec2/index.ts';
 import { getAccountLaw, putAccountLaw } from './account-law.ts';
@@ -65,6 +66,8 @@ export const lockholmService = defineService({
     tree,
     hasRefusedRows,
     questions: new Questions(),
+    engine,
+    cloudHsm: await use(cloudHsmService),
     ec2: await use(ec2Service),
     search: await use(cloudTrailService),
   }),
@@ -92,6 +95,9 @@ export const lockholmService = defineService({
     listOrders,
     getVolumeConnection,
     revokeVolumeConnection,
+    addHsmMachine,
+    listHsmMachines,
+    removeHsmMachine,
     question('AskCustody', ['Who', 'Subject', 'Stopped', 'WhatIf', 'SetUp']),
     question('CompareEncryption', ['SetUp']),
     question('DescribeCustody', ['Subject', 'Stopped', 'WhatIf']),
@@ -121,6 +127,10 @@ export const lockholmService = defineService({
     // The operation needs ec2:AttachVolume too, which is counted as reading, so this action gives nothing alone.
     GetVolumeConnection: 'none',
     RevokeVolumeConnection: 'none',
+    // A machine gets the keys of a cluster only if an administrator of its HSMs activates or approves one there.
+    AddHsmMachine: 'none',
+    ListHsmMachines: 'none',
+    RemoveHsmMachine: 'none',
     // The link's session is the caller's own credential in another form: it has the same rights, and ends with it.
     CreateSignInLink: 'none',
     RedeemSignInLink: 'none',

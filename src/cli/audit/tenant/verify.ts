@@ -11,7 +11,7 @@ import { print, printFacts, printJson, printNotice } from '../../output.ts';
 import { percent, progressLine } from '../../progress.ts';
 import { writeState } from '../../user-state.ts';
 import { approvalLine } from '../approvals.ts';
-import { EXIT_LOG_WRONG } from '../saved-checkpoint.ts';
+import { EXIT_LOG_WRONG, keyOption } from '../saved-checkpoint.ts';
 import { failCheck, parseTrust, type TrustOptions, UNPINNED } from '../trust.ts';
 import { checkLog, type Expected, UnacceptedLoss, type Verified } from './check.ts';
 import { readEvidence } from './evidence.ts';
@@ -52,10 +52,11 @@ const OLDER_EXPORT = 'If the export is older than the last check, verify it with
 /** Verifies the server of the profile, or the export in `file`. The state is saved unless the check fails. */
 export async function verifyAsTenant(file: string | undefined, options: TenantVerifyOptions): Promise<void> {
   const trust = parseTrust(options);
-  const { path, saved, evidence, accessKeyId } = await openSource(file, options);
+  const { path, saved, evidence, accessKeyId, logKey } = await openSource(file, options);
   const line = progressLine();
   const expected: Expected = {
     ...trust,
+    key: trust.key ?? (logKey === undefined ? undefined : keyOption('log', logKey)),
     saved,
     accessKeyId,
     acceptsLoss: options.acceptLoss === true,
@@ -108,6 +109,7 @@ async function openSource(file: string | undefined, options: TenantVerifyOptions
     saved,
     evidence: fetchEvidence(client, saved, options.new),
     accessKeyId: client.accessKeyId,
+    logKey: saved ? undefined : client.logKey,
   };
 }
 

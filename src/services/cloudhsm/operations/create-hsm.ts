@@ -26,7 +26,7 @@ export const createHsm = operation('CreateHsm', {
       );
     const begin = await bootstrapOf(value, parts);
     const isFirst = begin.beginning === 'first' || !hasHadHsms(value);
-    const { placed, machine } = placeHsm(value, AvailabilityZone, isFirst, parts.host);
+    const { placed, machine, host } = placeHsm(value, AvailabilityZone, isFirst, parts.host);
     const location = { account: value.account, machine };
     const copy =
       begin.backupId === undefined ? {} : await requireBackupAt(location, placed, begin.backupId, parts);
@@ -34,7 +34,7 @@ export const createHsm = operation('CreateHsm', {
     if (counted.hsms >= MAX_HSMS)
       throw invalidRequest(`There are ${MAX_HSMS} HSMs in this account and Region, which is the limit.`);
     const id = newId('hsm');
-    const taken = await allocateAddress(id, IpAddress, machine !== undefined, parts);
+    const taken = await allocateAddress(id, IpAddress, host, parts);
     const hsm = {
       id,
       zone: AvailabilityZone,

@@ -1,12 +1,13 @@
 /**
  * The addresses of HSMs. On the server's machine each HSM has its own loopback address, which stands for one in a
  * subnet. On another machine each has its own port, stored as `:<port>`, because the address of that machine may
- * change.
+ * change. On a machine that a tenant added it is `:<port>/<machine id>`, so that tenants do not compete for ports.
  */
 
 import { createHash } from 'node:crypto';
-import { CLOUDHSM_PORT } from '../../../hsm/client/address.ts';
+import { addressText, CLOUDHSM_PORT } from '../../../hsm/client/address.ts';
 import type { HsmAddress } from '../../../hsm/client/connection.ts';
+import type { HostClient } from '../../../hsm-host/client.ts';
 import type { HsmHosts } from '../../../hsm-host/hosts.ts';
 import type { RowsChange } from '../../../platform/database/rows-contract.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
@@ -28,9 +29,12 @@ const TRIES = 64;
 export async function allocateAddress(
   hsmId: string,
   wanted: string | undefined,
-  isRemote: boolean,
+  { machine, options: { added } }: HostClient,
   { rows, network }: CloudHsm,
 ): Promise<AllocatedAddress> {
+  const isRemote = machine !== undefined;
+  const portAt = (index: number) =>
+    added ? `:${added.port + 1 + index}/${added.id}` : `:${network.port + index}`;
   const isFree = async (address: string): Promise<boolean> =>
     (await rows.get(hsmsByAddress, address)) === undefined;
   if (wanted !== undefined) {
@@ -44,13 +48,14 @@ export async function allocateAddress(
     return taken(wanted, hsmId);
   }
   for (let attempt = 0; attempt < TRIES; attempt += 1) {
-    const address = isRemote ? `:${network.port + attempt}` : candidate(network.prefix, hsmId, attempt);
+    const address = isRemote ? portAt(attempt) : candidate(network.prefix, hsmId, attempt);
     if (await isFree(address)) return taken(address, hsmId);
   }
   throw invalidRequest('No address is free for another HSM.');
 }
 
 const isElsewhere = ({ address }: HsmRecord): boolean => address.startsWith(':');
+const portOf = ({ address }: HsmRecord): number => Number.parseInt(address.slice(1), 10);
 
 /** While the HSM's host is not connected, its last name is used, because the HSM itself may still be reachable. */
 function machineName(cluster: ClusterRecord, hsm: HsmRecord, hosts: HsmHosts): string {
@@ -65,14 +70,13 @@ function machineName(cluster: ClusterRecord, hsm: HsmRecord, hosts: HsmHosts): s
 export function formatAddress(cluster: ClusterRecord, hsm: HsmRecord, hosts: HsmHosts): string {
   if (!isElsewhere(hsm))
     return hosts.localPort === CLOUDHSM_PORT ? hsm.address : `${hsm.address}:${hosts.localPort}`;
-  const machine = machineName(cluster, hsm, hosts);
-  return (machine.includes(':') ? `[${machine}]` : machine) + hsm.address;
+  return addressText({ host: machineName(cluster, hsm, hosts), port: portOf(hsm) });
 }
 
 /** The address and port that clients connect to. */
 export const addressOf = (cluster: ClusterRecord, hsm: HsmRecord, { network, host }: CloudHsm): HsmAddress =>
   isElsewhere(hsm)
-    ? { host: machineName(cluster, hsm, host), port: Number(hsm.address.slice(1)) }
+    ? { host: machineName(cluster, hsm, host), port: portOf(hsm) }
     : { host: hsm.address, port: network.port };
 
 const taken = (address: string, hsmId: string): AllocatedAddress => ({

@@ -1,4 +1,4 @@
-/** An HSM stays on the machine where it was created. The settings choose that machine by account and zone. */
+/** An HSM stays on the machine where it was created. That machine is chosen by account and zone. */
 import { HsmError } from '../../../hsm/protocol/errors.ts';
 import type { HostClient } from '../../../hsm-host/client.ts';
 import type { HsmHosts, Location } from '../../../hsm-host/hosts.ts';
@@ -8,10 +8,11 @@ import { requireBackup } from '../backups.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { type ClusterRecord, type HsmRecord, locationOf, machinesOf, withMachine } from '../cluster.ts';
 import { invalidRequest } from '../errors.ts';
+import { isTenantMachine } from '../machines/machine.ts';
 
 const NO_HOST =
   'This server has no machine for HSMs. Its operator must run lockholm hsm host and name it in the setting hsm-host: ' +
-  'docs/use/hsms-on-several-machines.md.';
+  'docs/use/hsms-on-several-machines.md. Or add your own: docs/use/hsms-on-your-machine.md.';
 /** A host states its own id, so a hostile one could make the list grow without end. */
 const MAX_MACHINES = 64;
 
@@ -34,6 +35,12 @@ export function machineProblem(cluster: ClusterRecord, hsm: HsmRecord, hosts: Hs
   const location = locationOf(cluster, hsm);
   if (hosts.find(location) !== undefined) return undefined;
   const usable = hosts.usableBy(cluster.account);
+  if (isTenantMachine(location.machine)) {
+    const own = usable.find(({ options }) => options.added?.id === location.machine);
+    return own
+      ? notReached(own)
+      : 'Its machine was removed. To add it again, run lockholm hsm host --profile there.';
+  }
   const names = usable.map(({ machine }) => machine).join(', ');
   if (location.machine === undefined)
     return usable.length === 0
@@ -65,6 +72,7 @@ export interface Placement {
   readonly placed: ClusterRecord;
   /** The id of the machine, or undefined for the server's own. */
   readonly machine: string | undefined;
+  readonly host: HostClient;
 }
 
 /**
@@ -81,7 +89,7 @@ export function placeHsm(cluster: ClusterRecord, zone: string, isFirst: boolean,
     const [hsm] = cluster.hsms;
     throw invalidRequest((hsm && machineProblem(cluster, hsm, hosts)) ?? noHostIn(zone, cluster, hosts));
   }
-  if (host.machine === undefined) return { placed: known, machine: undefined };
+  if (host.machine === undefined) return { placed: known, machine: undefined, host };
   const machine = host.machineId;
   if (machine === undefined) throw invalidRequest(notReached(host));
   const machines = withMachine(known, machine, host.machine);
@@ -95,14 +103,14 @@ export function placeHsm(cluster: ClusterRecord, zone: string, isFirst: boolean,
         ? `A cluster can use ${MAX_MACHINES} machines in its life. Create another cluster from a backup.`
         : `The keys are in the device ${cluster.device}, so all HSMs must be on its machine. Use a zone of that machine.`,
     );
-  return { placed: { ...known, elsewhere: known.elsewhere ?? machine, machines }, machine };
+  return { placed: { ...known, elsewhere: known.elsewhere ?? machine, machines }, machine, host };
 }
 
 function noHostIn(zone: string, { account, elsewhere }: ClusterRecord, hosts: HsmHosts): string {
   if (hosts.usableBy(account).length === 0) return NO_HOST;
   return elsewhere === undefined && hosts.forZone(account, zone) !== undefined
     ? "The cluster is on the server's own machine, which no longer runs HSMs. Create another cluster from its backup."
-    : `The setting hsm-hosts names no machine for this account in ${zone}. Use another zone, or ask the operator.`;
+    : `There is no machine for this account in ${zone}. Use another zone, or add a machine for this one.`;
 }
 
 /**

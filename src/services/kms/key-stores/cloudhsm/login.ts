@@ -24,10 +24,11 @@ const DEADLINE_MS = 4_000;
  * HSM is locked or its certificate has expired.
  */
 export async function connectToHsm(
-  { address, clusterKey, certification }: HsmMember,
+  { address, clusterKey, certification, refusal }: HsmMember,
   { clusterId, clusterCertificate, trustAnchor }: Trusted,
   closed?: () => void,
 ): Promise<HsmConnection> {
+  if (refusal !== undefined) throw new HsmError('unavailable', refusal);
   const trust = {
     anchor: certification?.trustAnchor ?? trustAnchor,
     clusterCertificate: certification

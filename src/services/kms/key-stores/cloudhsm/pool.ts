@@ -204,6 +204,7 @@ export class StorePool {
 const isUnchanged = (was: HsmMember, is: HsmMember | undefined): boolean =>
   is?.address.host === was.address.host &&
   is.address.port === was.address.port &&
+  is.refusal === was.refusal &&
   is.clusterKey === was.clusterKey &&
   is.isExpired === was.isExpired &&
   is.certification?.certificate === was.certification?.certificate &&

@@ -1,0 +1,59 @@
+/** Adds the profiles of a join file to the user's AWS files. It replaces nothing, and an interrupted run can be repeated. */
+
+import { hash } from 'node:crypto';
+import { dirname, resolve } from 'node:path';
+import {
+  configSection,
+  credentialsSection,
+  hasProfile,
+  isProfileName,
+  s3ControlSection,
+} from '../../operator/accounts/aws-files.ts';
+import type { JoinFile } from '../../operator/accounts/join-file.ts';
+import { readFileIfExists } from '../../platform/files/durable-file.ts';
+import { awsFiles } from '../api-profile.ts';
+import { Failure } from '../failure.ts';
+import { appendSection, checkProfileLocation } from '../profile-file.ts';
+import { createPrivateFolder, writePrivateFile } from '../user-state.ts';
+
+/** Returns the names of the profiles, the one for daily work first. Rejects with a Failure if a name is taken. */
+export async function saveProfiles(file: JoinFile, wanted: string | undefined): Promise<readonly string[]> {
+  const { endpoint, region, ca, logKey } = file;
+  const [config, credentials] = awsFiles(process.env);
+  const caFile = resolve(dirname(config), `lockholm-ca-${hash('sha256', ca ?? '').slice(0, 32)}.pem`);
+  const trust = (ca ? `ca_bundle = ${caFile}\n` : '') + (logKey ? `lockholm_log_key = ${logKey}\n` : '');
+  const profiles = profilesOf(file, wanted);
+  const missing: (readonly [path: string, section: string])[] = [];
+  for (const [name, key] of profiles) {
+    // The endpoint comes first, because clients would send the calls of a profile without one to AWS.
+    const sections = [
+      [config, configSection(name, endpoint, region) + trust + s3ControlSection(name, endpoint)],
+      [credentials, credentialsSection(name, key)],
+    ] as const;
+    for (const [path, section] of sections)
+      if (await isMissing(path, name, section)) missing.push([path, section]);
+  }
+  for (const path of [config, credentials]) await createPrivateFolder(dirname(resolve(path)));
+  await checkProfileLocation(credentials, undefined);
+  if (ca) await writePrivateFile(caFile, ca);
+  for (const [path, section] of missing) await appendSection(path, section);
+  return profiles.map(([name]) => name);
+}
+
+/** A file must not choose `default`, which would send it the calls that are meant for AWS. */
+function profilesOf({ account, name, administrator, root }: JoinFile, wanted: string | undefined) {
+  const isUsable = isProfileName(name) && name.toLowerCase() !== 'default' && name !== account;
+  const base = wanted ?? (isUsable ? name : `lockholm-${account}`);
+  return administrator === undefined
+    ? [[wanted ?? `${base}-root`, root] as const]
+    : [[base, administrator] as const, [`${base}-root`, root] as const];
+}
+
+async function isMissing(path: string, name: string, section: string): Promise<boolean> {
+  const text = (await readFileIfExists(path)) ?? '';
+  if (`\n${text}`.includes(`\n${section}`)) return false;
+  // AWS's clients allow quotes and more spaces in a header.
+  const plain = text.replace(/["']/g, '').replace(/[ \t]+/g, ' ');
+  if (!hasProfile(plain, name) && !hasProfile(plain, `profile ${name}`)) return true;
+  throw new Failure(`${path} has a profile ${name} already: name another one with --profile.`);
+}

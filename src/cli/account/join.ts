@@ -1,0 +1,154 @@
+import { writeFile } from 'node:fs/promises';
+import { type Command, Option } from 'commander';
+import { createIdentity, decryptWithIdentities, recipientOf } from '../../core/age.ts';
+import { schemaProblems } from '../../core/schema.ts';
+import * as model from '../../core/shapes/lockholm.ts';
+import { openCheckpoint } from '../../core/tlog/checkpoint.ts';
+import { parseVerifierKey } from '../../core/tlog/note.ts';
+import { type JoinFile, joinFileSchema, onlyCertificates } from '../../operator/accounts/join-file.ts';
+import { readFileIfExists, syncFolder } from '../../platform/files/durable-file.ts';
+import { ApiClient, ApiFailure } from '../api-client.ts';
+import { readText } from '../custodians/files.ts';
+import { EXIT_USAGE, Failure } from '../failure.ts';
+import { print, printFacts, printJson, printNotice } from '../output.ts';
+import { parsePath } from '../path-argument.ts';
+import { requireProfileName } from '../profile-file.ts';
+import { createPrivateFolder, statePath } from '../user-state.ts';
+import { saveProfiles } from './join-profiles.ts';
+import { parseEndpoint } from './key-options.ts';
+
+interface Options {
+  readonly profile?: string;
+  readonly identity?: string;
+  readonly url?: string;
+  readonly ca?: string;
+  readonly newKey?: true;
+  readonly json?: true;
+}
+
+export function registerJoin(account: Command): void {
+  account
+    .command('join')
+    .description('as a tenant: turn the file from the operator into a profile for aws and lockholm')
+    .argument('[file]', 'the file, or - for standard input', parsePath)
+    .option('--profile <name>', 'the name of the profile (default: that of the account)', requireProfileName)
+    .addOption(
+      new Option(
+        '--new-key',
+        'first step under custodians: print the recipient to which they encrypt your file',
+      ).conflicts(['profile', 'identity', 'url', 'ca', 'json']),
+    )
+    .option('--identity <file>', 'the age key that opens the file (default: that of --new-key)', parsePath)
+    .option('--url <url>', 'where you reach the server, if not at the file’s URL', parseEndpoint)
+    .option('--ca <file>', 'the CA of the server’s certificate, if the file lacks it', parsePath)
+    .option('--json', 'print JSON')
+    .action((path: string | undefined, options: Options) => {
+      if ((path === undefined) !== (options.newKey === true))
+        throw new Failure('Give either the file from the operator, or --new-key.', EXIT_USAGE);
+      return path === undefined ? showRecipient() : join(path, options);
+    });
+}
+
+const identityPath = (): string => statePath('account-key.txt');
+
+/** An existing key is kept, because a request may already name it. */
+async function showRecipient(): Promise<void> {
+  let identity = await readFileIfExists(identityPath());
+  if (identity === undefined) {
+    identity = `${await createIdentity()}\n`;
+    await createPrivateFolder(statePath());
+    await writeFile(identityPath(), identity, { flag: 'wx', mode: 0o600, flush: true });
+    await syncFolder(statePath());
+  }
+  print(await recipientOf(identity.trim()));
+  printNotice(
+    'Give this recipient to the operator, and confirm it with each custodian who approves.\n' +
+      `Keep a copy of ${identityPath()}: it also opens the replacement for a lost access key.`,
+  );
+}
+
+async function join(path: string, options: Options): Promise<void> {
+  const file = await withOverrides(parseJoinFile(await readJoinFile(path, options)), options);
+  await checkServer(file);
+  const profiles = await saveProfiles(file, options.profile);
+  const { account, endpoint, region, logKey } = file;
+  if (endpoint.startsWith('http:')) printNotice(`${endpoint} has no TLS: the network sees your data.`);
+  if (options.json)
+    return printJson({
+      AccountId: account,
+      Endpoint: endpoint,
+      Region: region,
+      LogKey: logKey,
+      Profiles: profiles,
+    });
+  const [daily = '', ...root] = profiles;
+  print(`You have joined account ${account} at ${endpoint}, in ${region}.`);
+  printFacts([
+    ['Profile', daily, ...root.map((name) => `${name}, in case the administrator is locked out`)],
+    ['Log key', logKey ?? 'none in the file, so the first audit verify trusts the server’s'],
+    ['Next', `delete the file, and try: aws kms list-keys --profile ${daily}`],
+  ]);
+}
+
+async function readJoinFile(path: string, { identity = identityPath() }: Options): Promise<string> {
+  const text = await readText(path, 'a join file');
+  if (!text.trimStart().startsWith('-----BEGIN AGE')) return text;
+  const opened = await decryptWithIdentities((await readFileIfExists(identity)) ?? '', text);
+  if (opened !== undefined) return opened;
+  throw new Failure(
+    `${path} is damaged, or ${identity} has no key for it. Name your age key with --identity.`,
+  );
+}
+
+/** Throws a Failure that repeats nothing of the text, which is both secret and untrusted. */
+export function parseJoinFile(text: string): JoinFile {
+  try {
+    const file: JoinFile = JSON.parse(text);
+    if (schemaProblems(joinFileSchema, file).length === 0 && URL.canParse(file.endpoint)) return file;
+  } catch {
+    // The parser's message quotes the text.
+  }
+  throw new Failure(
+    'This is not a valid join file. The operator writes one with: lockholm account create --out FILE',
+  );
+}
+
+async function withOverrides(
+  file: JoinFile,
+  { url: endpoint = file.endpoint, ca: path }: Options,
+): Promise<JoinFile> {
+  const given = path === undefined ? file.ca : await readText(path, 'a CA');
+  if (given === undefined) return { ...file, endpoint };
+  const ca = onlyCertificates(given);
+  if (ca === undefined) throw new Failure('The CA is not a certificate in PEM.');
+  return { ...file, endpoint, ca };
+}
+
+/** Makes one call with nothing but the file's values, so that no profile is saved unless it works. */
+async function checkServer({
+  account,
+  endpoint,
+  region,
+  ca,
+  logKey,
+  root,
+  administrator,
+}: JoinFile): Promise<void> {
+  const api = new ApiClient({ endpoint: new URL(endpoint), region, ca, credentials: administrator ?? root });
+  const { Account, Note } = await api.call(model, 'GetCheckpoint', {}).catch((error: Error) => {
+    if (error instanceof ApiFailure || !(error.cause instanceof Error)) throw error;
+    throw new Failure(
+      `${endpoint} cannot be used: ${error.cause.message}. For another address or CA, add --url or --ca.`,
+    );
+  });
+  if (Account !== account) throw new Failure(`The file's access key does not belong to account ${account}.`);
+  try {
+    if (logKey !== undefined) openCheckpoint(Note, parseVerifierKey('log', logKey));
+  } catch (error) {
+    throw new Failure(
+      `${endpoint} does not sign its log with the file's key, so it is another server.`,
+      undefined,
+      error,
+    );
+  }
+}

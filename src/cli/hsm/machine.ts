@@ -1,0 +1,43 @@
+import type { Command } from 'commander';
+import * as model from '../../core/shapes/lockholm.ts';
+import { addressText } from '../../hsm/client/address.ts';
+import { ApiClient } from '../api-client.ts';
+import { print, printFacts, printJson } from '../output.ts';
+import { addTaskOptions, type TaskOptions } from '../task.ts';
+
+export function registerMachines(hsm: Command): void {
+  const machine = hsm
+    .command('machine')
+    .description('the machines that your account added with hsm host --profile');
+  addTaskOptions(machine.command('list').description('list them, and who added each')).action(list);
+  addTaskOptions(
+    machine
+      .command('remove')
+      .description('remove a machine that has no HSMs')
+      .argument('<id>', 'its id in the list'),
+  ).action(remove);
+}
+
+async function list(options: TaskOptions): Promise<void> {
+  const listed = await (await ApiClient.open(options)).call(model, 'ListHsmMachines', {});
+  if (options.json) return printJson(listed);
+  if (listed.Machines.length === 0)
+    return print('The account has no machine. To add one, run there: lockholm hsm host --profile NAME');
+  printFacts(
+    listed.Machines.map(({ MachineId, Address, Port, Zones, Connected, Problem, AddedBy, Added }) => [
+      MachineId,
+      `${addressText({ host: Address, port: Port })}, for ${Zones.join(', ') || 'any zone'}`,
+      Connected ? 'connected' : (Problem ?? 'not connected'),
+      `added by ${AddedBy} at ${new Date(Added).toISOString()}`,
+    ]),
+  );
+}
+
+async function remove(MachineId: string, options: TaskOptions): Promise<void> {
+  await (await ApiClient.open(options)).call(model, 'RemoveHsmMachine', { MachineId });
+  if (options.json) printJson({ MachineId });
+  else
+    print(
+      `${MachineId} is removed. Its files stay. Stop lockholm hsm host there: its next start would add it again.`,
+    );
+}

@@ -1,0 +1,120 @@
+/** `lockholm hsm host --profile`: adds this machine to an account at each start, so that a new address or key follows. */
+
+import { createSocket } from 'node:dgram';
+import { lookup } from 'node:dns/promises';
+import { once } from 'node:events';
+import { setTimeout as delay } from 'node:timers/promises';
+import { messageOf } from '../../../core/errors.ts';
+import * as model from '../../../core/shapes/lockholm.ts';
+import { addressText } from '../../../hsm/client/address.ts';
+import { isOwnAddress } from '../../../hsm-host/own-address.ts';
+import { ApiClient } from '../../api-client.ts';
+import type { ProfileOptions } from '../../api-profile.ts';
+import { commandLine } from '../../command-line.ts';
+import { EXIT_USAGE, Failure } from '../../failure.ts';
+import { printNotice } from '../../output.ts';
+import type { Stopped } from '../../serve.ts';
+
+export interface AddOptions extends ProfileOptions {
+  readonly listen?: string;
+  readonly address?: string;
+  readonly zones?: string;
+}
+
+export interface RunningHost {
+  /** Where it listens. */
+  readonly address: string;
+  readonly hostId: string;
+  /** The pre-shared key. */
+  readonly key: Buffer;
+  readonly hasHadHsms: boolean;
+  stop(): Promise<void>;
+  /** Resolves when all processes have stopped. */
+  readonly stopped: Promise<Stopped>;
+}
+
+const DEFAULT_PORT = 2220;
+const CONNECT_MS = 45_000;
+const POLL_MS = 500;
+
+/** Returns where the host must listen, and a function that adds it and returns what to print. Undefined without a profile. */
+export async function planMachine(options: AddOptions) {
+  if (options.profile === undefined) {
+    if ((options.address ?? options.zones) === undefined) return undefined;
+    throw new Failure('--address and --zones need --profile.', EXIT_USAGE);
+  }
+  const api = await ApiClient.open(options);
+  const { protocol, hostname, origin } = api.endpoint;
+  if (protocol === 'http:' && !isOwnAddress(await resolveName(hostname)))
+    throw new Failure(
+      `${origin} has no TLS, so the key of this machine would cross the network in clear. Use https.`,
+    );
+  const listen = options.listen ?? process.env.LOCKHOLM_LISTEN;
+  return {
+    listen: listen ?? addressText({ host: await addressTowards(hostname), port: DEFAULT_PORT }),
+    add: (host: RunningHost): Promise<string> =>
+      addMachine(api, host, options).catch(async (error: unknown) => {
+        // Existing HSMs must start again even while the server is down, or after the profile's key was replaced.
+        if (host.hasHadHsms)
+          return `The server did not confirm this machine, which waits for it: ${messageOf(error)}`;
+        await host.stop();
+        throw error;
+      }),
+  };
+}
+
+async function addMachine(
+  api: ApiClient,
+  host: RunningHost,
+  { address, zones, profile }: AddOptions,
+): Promise<string> {
+  const colon = host.address.lastIndexOf(':');
+  const named = await resolveName(address ?? host.address.slice(0, colon));
+  const Address = ['0.0.0.0', '::'].includes(named) ? await addressTowards(api.endpoint.hostname) : named;
+  const Port = Number(host.address.slice(colon + 1));
+  const { MachineId } = await api.call(model, 'AddHsmMachine', {
+    ...{ Address, Port, HostId: host.hostId, Key: host.key.toString('hex') },
+    ...(zones !== undefined && { Zones: zones.split(',') }),
+  });
+  printNotice(`Waiting for the server to connect to ${addressText({ host: Address, port: Port })}...`);
+  const machine = await awaitConnection(api, MachineId, host);
+  if (!machine?.Connected) {
+    if (!host.hasHadHsms) await api.call(model, 'RemoveHsmMachine', { MachineId });
+    throw new Failure(
+      `${machine?.Problem ?? 'The server did not connect'}.\nIf it reaches this machine at another address, name that with --address.`,
+    );
+  }
+  const hsmsOn = isOwnAddress(Address) ? [] : ['--hsms-on', Address, '--secrets-on', 'hsms'];
+  return [
+    `The server is connected. Your account's new HSMs run here, on the ports from ${Port + 1}. Next, on this machine:`,
+    `  ${commandLine({ profile }, 'key-store', 'create', 'my-store', ...hsmsOn)}`,
+    ...(machine.OnServer
+      ? ["This is the server's own machine, so the custody report counts it as the operator's."]
+      : []),
+  ].join('\n');
+}
+
+/** Returns the machine's description once it is connected, the time is up, or the host has stopped. */
+async function awaitConnection(api: ApiClient, id: string, { stopped }: RunningHost) {
+  for (const deadline = performance.now() + CONNECT_MS; ; ) {
+    const hasStopped = await Promise.race([stopped, delay(POLL_MS)]);
+    const { Machines } = await api.call(model, 'ListHsmMachines', {});
+    const machine = Machines.find(({ MachineId }) => MachineId === id);
+    if (machine?.Connected || hasStopped || performance.now() > deadline) return machine;
+  }
+}
+
+async function resolveName(host: string): Promise<string> {
+  const found = await lookup(host.replace(/^\[|\]$/g, '')).catch(() => undefined);
+  if (found?.address) return found.address;
+  throw new Failure(`${host} is neither an IP address nor a name that resolves.`);
+}
+
+/** Returns the address from which this machine reaches another. Connecting a UDP socket sends nothing. */
+async function addressTowards(host: string): Promise<string> {
+  const address = await resolveName(host);
+  await using socket = createSocket(address.includes(':') ? 'udp6' : 'udp4');
+  socket.connect(DEFAULT_PORT, address);
+  await once(socket, 'connect');
+  return socket.address().address;
+}

@@ -1,0 +1,83 @@
+/** The machines that tenants have added for their HSMs: docs/decisions/tenant-machines.md. */
+
+import { hash } from 'node:crypto';
+import { isIP, SocketAddress } from 'node:net';
+import { type AccountId, PARTITION } from '../../../core/ids.ts';
+import type { Binding } from '../../../engine/protocol/binding.ts';
+import { addressMatcher } from '../../../platform/api/http/trusted-proxies.ts';
+import { toAccountOfId } from '../../../platform/database/charges.ts';
+import { defineTable } from '../../../platform/database/table.ts';
+import { isPublicAddress } from '../../kms/index.ts';
+
+export interface TenantMachine {
+  readonly account: AccountId;
+  readonly id: string;
+  /** An IP address, so that no name server decides where the server connects. */
+  readonly host: string;
+  readonly port: number;
+  /** If this is empty, it gets the zones that no other machine of the account names. */
+  readonly zones: readonly string[];
+  /** The ARN of the caller that added it at this address, and the time in milliseconds since the epoch. */
+  readonly addedBy: string;
+  readonly added: number;
+  /** Whether it ever had an address of the server, or of one of its nodes. */
+  readonly wasOnServer: boolean;
+  /** Its pre-shared key as a token, in base64. */
+  readonly token: string;
+}
+
+/** Returns the binding of a machine's token. */
+export const bindingOf = ({ account, id }: Pick<TenantMachine, 'account' | 'id'>): Binding => ({
+  kind: 'store-credential',
+  partition: PARTITION,
+  account,
+  region: '*',
+  keyId: id,
+  materialId: '',
+  keySpec: '',
+  usage: 'hsm-host',
+  origin: 'AWS_CLOUDHSM',
+});
+
+/** Keyed by `<account>/<machine id>`. */
+export const tenantMachineTable = defineTable<TenantMachine>({
+  name: 'hsm-machine',
+  sinceSchema: 13,
+  secret: 'store-credential',
+  backup: 'sync',
+  isDeciding: true,
+  onReset: 'keep',
+  token: { binding: ({ value }) => bindingOf(value) },
+  files: 'none',
+  charges: toAccountOfId,
+});
+
+/** No host can state an id with an underscore. */
+const ID_PREFIX = 'machine_';
+
+/**
+ * Derives a machine's id from the one in its data folder. No API shows that one, so a stolen credential cannot take the
+ * place of a machine, and no account can choose the id of another's.
+ */
+export const tenantMachineId = (account: AccountId, hostId: string): string =>
+  ID_PREFIX + hash('sha256', `${account}/${hostId}`).slice(0, 24);
+
+/** Whether the id is that of a machine that a tenant added. */
+export const isTenantMachine = (id: string | undefined): boolean => id?.startsWith(ID_PREFIX) === true;
+
+/** Whether the text is an IP address in its only spelling. An IPv4 address inside an IPv6 one is not. */
+export const isCanonicalAddress = (address: string): boolean =>
+  isIP(address) === 4 ||
+  (isIP(address) === 6 &&
+    !/[.%]/.test(address) &&
+    new SocketAddress({ address, family: 'ipv6' }).address === address);
+
+/** Applies the setting `hsm-allow-list`, in which a network of all addresses stands for the public ones only. */
+export const isAllowedAddress = (address: string, allowList: readonly string[]): boolean =>
+  addressMatcher(isPublicAddress(address) ? allowList : allowList.filter((each) => !/\/0{1,3}$/.test(each)))(
+    address,
+  );
+
+/** Returns the message for an address that `isAllowedAddress` refuses. */
+export const notAllowed = (address: string): string =>
+  `The server may not connect to ${address}. Ask its operator to add that address to the setting hsm-allow-list.`;

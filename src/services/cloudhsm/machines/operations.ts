@@ -1,0 +1,158 @@
+/** AddHsmMachine, ListHsmMachines and RemoveHsmMachine, which are operations of the `lockholm` service. */
+
+import { accessDenied, ServiceError, validationError } from '../../../core/errors.ts';
+import type * as model from '../../../core/shapes/lockholm.ts';
+import { encodeBinding } from '../../../engine/protocol/binding.ts';
+import type { Engine } from '../../../engine/protocol/messages.ts';
+import { hostAheadRow } from '../../../hsm-host/last-commit.ts';
+import { isOwnAddress } from '../../../hsm-host/own-address.ts';
+import type { Rows } from '../../../platform/database/rows-contract.ts';
+import { scanAll } from '../../../platform/database/scan-all.ts';
+import { joinChanges, settingTable } from '../../../platform/database/table.ts';
+import { operationsOf } from '../../../platform/service/operation.ts';
+import { noResource } from '../../../platform/service/resolvers.ts';
+import type { CloudHsm } from '../cloudhsm.ts';
+import { clusterTable, membersOf } from '../cluster.ts';
+import { hsmLimitTable } from '../clusters.ts';
+import type { MachineConnections } from './connections.ts';
+import {
+  bindingOf,
+  isAllowedAddress,
+  isCanonicalAddress,
+  notAllowed,
+  type TenantMachine,
+  tenantMachineId,
+  tenantMachineTable,
+} from './machine.ts';
+
+interface Parts {
+  readonly rows: Rows;
+  readonly engine: Engine;
+  readonly cloudHsm: CloudHsm & { readonly machines: MachineConnections };
+}
+
+const MAX_MACHINES = 6;
+const operation = operationsOf<typeof model, Parts>();
+const conflict = (message: string) => new ServiceError('ConflictException', message);
+const listMachines = (rows: Rows, account: string) =>
+  Array.fromAsync(scanAll(rows, tenantMachineTable, `${account}/`));
+
+/** Adds a machine, or updates the address, key and zones of the one with this `HostId`. */
+export const addHsmMachine = operation('AddHsmMachine', {
+  on: noResource,
+  accepts: 'all',
+  readOnly: false,
+  audit: ['Address', 'Port', 'Zones'],
+  async run(
+    { HostId, Address: host, Port: port, Key, Zones: zones = [] },
+    call,
+    _,
+    { rows, engine, cloudHsm },
+  ) {
+    const { account, caller } = call;
+    // The report counts the machine as the account's, but the session of a role may belong to an outsider.
+    if (caller.type !== 'Root' && caller.type !== 'IAMUser')
+      throw accessDenied('Only a user of the account, or its root, can add an HSM machine.');
+    if (!isCanonicalAddress(host))
+      throw validationError(
+        'Address must be an IP address in its shortest form, such as 192.0.2.7 or 2001:db8::7.',
+      );
+    if (!isAllowedAddress(host, cloudHsm.allowList())) throw validationError(notAllowed(host));
+    if (cloudHsm.host.find({ account, machine: HostId }) !== undefined)
+      throw conflict('The settings of the server name this machine already. Start it without --profile.');
+    const id = tenantMachineId(account, HostId);
+    const [rowId, limitId] = [`${account}/${id}`, `${account}/machines`];
+    // Read this row before the machines, so that a commit between the two reads causes a conflict.
+    const limit = await rows.get(hsmLimitTable, limitId);
+    const all = await listMachines(rows, account);
+    const stored = all.find((each) => each.id === rowId);
+    requirePlace(
+      zones,
+      all.flatMap((each) => (each === stored ? [] : each.value)),
+    );
+    const binding = encodeBinding(bindingOf({ account, id }));
+    const { token } = await engine.call('sealStoreCredential', { binding, password: Key });
+    const machine: TenantMachine = {
+      ...(stored?.value.host === host
+        ? stored.value
+        : { account, id, addedBy: caller.arn, added: call.time }),
+      ...{ host, port, zones },
+      wasOnServer: stored?.value.wasOnServer || isOwnAddress(host),
+      token: Buffer.from(token).toString('base64'),
+    };
+    call.record.responseElements = { machineId: id };
+    await call.commit(
+      joinChanges(
+        tenantMachineTable.upsert(rowId, stored, machine),
+        hsmLimitTable.upsert(limitId, limit, {}),
+      ),
+    );
+    await cloudHsm.machines.load(rowId);
+    return { MachineId: id };
+  },
+});
+
+/** Throws unless the account may have another machine, and none of the others gets the same zones. */
+function requirePlace(zones: readonly string[], others: readonly TenantMachine[]): void {
+  if (others.length >= MAX_MACHINES)
+    throw new ServiceError('LimitExceededException', `An account can have ${MAX_MACHINES} HSM machines.`);
+  const rival = others.find((other) =>
+    zones.length === 0 ? other.zones.length === 0 : other.zones.some((zone) => zones.includes(zone)),
+  );
+  if (rival !== undefined)
+    throw conflict(
+      `The machine at ${rival.host} gets the HSMs of these zones. Name others with --zones, or run: lockholm hsm machine remove ${rival.id}`,
+    );
+}
+
+/** Lists the account's machines, and whether this node reaches them. */
+export const listHsmMachines = operation('ListHsmMachines', {
+  on: noResource,
+  accepts: 'all',
+  readOnly: true,
+  audit: [],
+  run: async (_input, { account }, _, { rows, cloudHsm }) => ({
+    Machines: (await listMachines(rows, account)).map(({ id, value }) => {
+      const client = cloudHsm.machines.clientOf(id);
+      return {
+        MachineId: value.id,
+        Address: value.host,
+        Port: value.port,
+        Zones: value.zones,
+        AddedBy: value.addedBy,
+        Added: value.added,
+        OnServer: value.wasOnServer,
+        Connected: client?.machineId !== undefined,
+        ...(client?.problem !== undefined && { Problem: client.problem }),
+      };
+    }),
+  }),
+});
+
+/** Forgets a machine, and erases nothing there. If it is added again it has the same id, so its backups are found. */
+export const removeHsmMachine = operation('RemoveHsmMachine', {
+  on: noResource,
+  accepts: 'all',
+  readOnly: false,
+  audit: ['MachineId'],
+  async run({ MachineId: id }, call, _, { rows, cloudHsm: { machines } }) {
+    const stored = await rows.get(tenantMachineTable, `${call.account}/${id}`);
+    if (stored === undefined)
+      throw new ServiceError(
+        'NotFoundException',
+        `The account has no machine ${id}. To list them: lockholm hsm machine list`,
+      );
+    const isConnected = machines.clientOf(stored.id)?.machineId !== undefined;
+    for await (const { value } of scanAll(rows, clusterTable, `${call.account}/`)) {
+      // On a machine that is lost, a deletion may never end.
+      const hsm = (isConnected ? value.hsms : membersOf(value)).find(({ machine }) => machine === id);
+      if (hsm !== undefined)
+        throw conflict(`The machine has ${hsm.id} of ${value.id} in ${value.region}. Delete its HSMs first.`);
+    }
+    const ahead = await rows.get(settingTable, hostAheadRow(id));
+    await call.commit(
+      joinChanges(tenantMachineTable.delete(stored), ahead ? settingTable.delete(ahead) : {}),
+    );
+    await machines.load(stored.id);
+  },
+});
