@@ -28,10 +28,11 @@ export interface HostClientOptions {
   readonly route?: (hsmId: string, from: string) => PeerRoute | undefined;
 }
 
+/** `account` is set if the host serves no other. */
 export interface HostEvents {
   /** The host is connected. It runs no HSM until it is asked to. */
-  attached(): void;
-  lost(): void;
+  attached(account?: string): void;
+  lost(account?: string): void;
   status(status: HsmStatus): void;
 }
 
@@ -206,7 +207,7 @@ export class HostClient {
     if (this.#link !== link) return;
     this.#forgetLink();
     this.#requestPair();
-    if (!this.#closed) this.#events?.lost();
+    if (!this.#closed) this.#events?.lost(this.options.account);
   }
 
   #forgetLink(): void {

@@ -31,7 +31,7 @@ export const rootReplacement = (
   host: string,
   tenants: readonly string[] = [],
 ): Replacement => ({
-  instead: [{ fact: 'root', host }, ...tenants.map((name) => ({ fact: 'party', party: name }))],
+  instead: [{ fact: 'root', host }, ...tenants.map((name) => party(name, 'root', OPERATOR))],
   facts: names.flatMap((name) => [
     tenants.includes(name) ? party(name, TENANT, TENANT) : party(name, 'root', OPERATOR),
     { fact: 'root', party: name, host },

@@ -41,9 +41,9 @@ export class Clusters {
     return Array.fromAsync(scanAll(this.#rows, clusterTable, accountRegionPrefix(accountRegion)));
   }
 
-  /** The clusters of every account and Region. */
-  everywhere(): AsyncIterable<StoredCluster> {
-    return scanAll(this.#rows, clusterTable, '');
+  /** The clusters in every Region, of one account or of all. */
+  everywhere(account = ''): AsyncIterable<StoredCluster> {
+    return scanAll(this.#rows, clusterTable, account);
   }
 
   /**
