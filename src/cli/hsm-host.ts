@@ -3,7 +3,7 @@ import { Failure } from './failure.ts';
 import { type AddOptions, planMachine, type RunningHost } from './hsm/machine/add.ts';
 import { print } from './output.ts';
 import { type Flags, givenFlags } from './program.ts';
-import { addSettingFlags, type ServeFlag } from './serve.ts';
+import { addSettingFlags, reachedAddress, type ServeFlag } from './serve.ts';
 
 export interface ServedHsms extends RunningHost {
   readonly version: string;
@@ -18,10 +18,6 @@ export interface HsmHostParts {
   readonly flags: readonly ServeFlag[];
   start(flags: Flags): Promise<ServedHsms>;
 }
-
-/** Another machine cannot connect to a wildcard address, so that is replaced by a placeholder. */
-export const reachedAddress = (address: string): string =>
-  address.replace(/^(?:0\.0\.0\.0|\[::\]):/, 'ADDRESS-OF-THIS-MACHINE:');
 
 const KEYS = ['data', 'seal', 'listen', 'devices'];
 

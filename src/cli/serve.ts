@@ -102,6 +102,10 @@ export function addSettingFlags(command: Command, flags: readonly ServeFlag[]): 
     );
 }
 
+/** Another machine cannot connect to a wildcard address, so that is replaced by a placeholder. */
+export const reachedAddress = (address: string): string =>
+  address.replace(/^(?:0\.0\.0\.0|\[::\]):/, 'ADDRESS-OF-THIS-MACHINE:');
+
 function showReady(served: ServerSummary): void {
   const { version, endpoint, data, seal, sealBesideData, dev, caBundle } = served;
   const use = dev ? howToUseDev(endpoint) : howToUse(data);

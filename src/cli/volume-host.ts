@@ -1,9 +1,8 @@
 import type { Command } from 'commander';
 import { Failure } from './failure.ts';
-import { reachedAddress } from './hsm-host.ts';
 import { print } from './output.ts';
 import { type Flags, givenFlags } from './program.ts';
-import { addSettingFlags, type ServeFlag } from './serve.ts';
+import { addSettingFlags, reachedAddress, type ServeFlag } from './serve.ts';
 
 export interface ServedVolumes {
   readonly version: string;

@@ -25,7 +25,9 @@ const folder = await temporaryFolder();
 after(() => Promise.all([server.stop(), folder.remove()]));
 
 const newAccount = async (Name: string) =>
-  parseJoinFile((await callOperator(server.data, 'CreateAccount', { Name, WithJoinFile: true })).JoinFile ?? '');
+  parseJoinFile(
+    (await callOperator(server.data, 'CreateAccount', { Name, WithJoinFile: true })).JoinFile ?? '',
+  );
 const [shop, bank] = [await newAccount('shop'), await newAccount('bank')];
 const path = (name: string) => join(folder.path, name);
 const env = { HOME: folder.path, AWS_CONFIG_FILE: path('config'), AWS_SHARED_CREDENTIALS_FILE: path('keys') };
@@ -44,7 +46,9 @@ test('no value of a join file can add a line to a profile', async () => {
 });
 
 test('nothing is saved if the server has another log, or the key another account', async () => {
-  const publicKey = generateKeyPairSync('ed25519').publicKey.export({ type: 'spki', format: 'der' }).subarray(-32);
+  const publicKey = generateKeyPairSync('ed25519')
+    .publicKey.export({ type: 'spki', format: 'der' })
+    .subarray(-32);
   const logKey = verifierKey('log', 'other', publicKey).text;
   assert.match((await joinWith({ ...shop, logKey })).stderr, /it is another server/);
   assert.match((await joinWith({ ...shop, account: bank.account })).stderr, /does not belong to account/);
@@ -55,7 +59,10 @@ test('a file gets neither an existing profile nor the default one, and joining t
   await writeFile(path('config'), '[profile  "shop"]\nregion = eu-west-1\n');
   assert.match((await joinWith(shop)).stderr, /has a profile shop already/);
   for (const name of ['DEFAULT', 'a]\n[default']) assert.equal((await joinWith({ ...shop, name })).code, 0);
-  assert.deepEqual((await readFile(path('keys'), 'utf8')).match(/^\[.*/gm), [`[lockholm-${shop.account}]`, `[lockholm-${shop.account}-root]`]);
+  assert.deepEqual((await readFile(path('keys'), 'utf8')).match(/^\[.*/gm), [
+    `[lockholm-${shop.account}]`,
+    `[lockholm-${shop.account}-root]`,
+  ]);
   assert.equal((await stat(path('keys'))).mode & 0o777, 0o600);
 });
 
@@ -65,10 +72,17 @@ test('custodians see an endpoint that the requester chose', () => {
 });
 
 const { endpoint, region } = shop;
-const clientOf = (credentials: AwsCredentials) => new ApiClient({ endpoint: new URL(endpoint), region, credentials, ca: undefined });
+const clientOf = (credentials: AwsCredentials) =>
+  new ApiClient({ endpoint: new URL(endpoint), region, credentials, ca: undefined });
 const Port = await reservePorts();
 const add = (as: AwsCredentials, more: Partial<model.AddHsmMachineRequest> = {}) =>
-  clientOf(as).call(model, 'AddHsmMachine', { HostId: randomUUID(), Address: '127.0.0.1', Port, Key: 'a'.repeat(64), ...more });
+  clientOf(as).call(model, 'AddHsmMachine', {
+    HostId: randomUUID(),
+    Address: '127.0.0.1',
+    Port,
+    Key: 'a'.repeat(64),
+    ...more,
+  });
 const list = async (as: AwsCredentials) => (await clientOf(as).call(model, 'ListHsmMachines', {})).Machines;
 
 test('a machine needs a plain IP address, and a private one must be listed by its own network', async () => {
@@ -76,17 +90,31 @@ test('a machine needs a plain IP address, and a private one must be listed by it
     await assert.rejects(add(shop.root, { Address }), /hsm-allow-list/);
   for (const Address of ['localhost', '127.1', '::ffff:127.0.0.1', '::ffff:7f00:1', 'fe80::1%lo'])
     await assert.rejects(add(shop.root, { Address }), /must be an IP address/);
-  assert.deepEqual([[], ['0.0.0.0/0']].map((networks) => isAllowedAddress('8.8.8.8', networks)), [false, true]);
+  assert.deepEqual(
+    [[], ['0.0.0.0/0']].map((networks) => isAllowedAddress('8.8.8.8', networks)),
+    [false, true],
+  );
 });
 
 test('a Deny stops a user, and a federated session is always refused', async () => {
-  const policy = (Effect: string) => JSON.stringify({ Version: '2012-10-17', Statement: [{ Effect, Action: 'lockholm:AddHsmMachine', Resource: '*' }] });
+  const policy = (Effect: string) =>
+    JSON.stringify({
+      Version: '2012-10-17',
+      Statement: [{ Effect, Action: 'lockholm:AddHsmMachine', Resource: '*' }],
+    });
   const user = shop.administrator ?? assert.fail();
   const sts = new STS({ endpoint, region, credentials: { ...user } });
   const { Credentials } = await sts.getFederationToken({ Name: 'guest', Policy: policy('Allow') });
   const { AccessKeyId = '', SecretAccessKey = '', SessionToken = '' } = Credentials ?? {};
-  await assert.rejects(add({ accessKeyId: AccessKeyId, secretAccessKey: SecretAccessKey, sessionToken: SessionToken }), /Only a user of the account/);
-  await clientOf(shop.root).iam('PutUserPolicy', { UserName: 'administrator', PolicyName: 'no', PolicyDocument: policy('Deny') });
+  await assert.rejects(
+    add({ accessKeyId: AccessKeyId, secretAccessKey: SecretAccessKey, sessionToken: SessionToken }),
+    /Only a user of the account/,
+  );
+  await clientOf(shop.root).iam('PutUserPolicy', {
+    UserName: 'administrator',
+    PolicyName: 'no',
+    PolicyDocument: policy('Deny'),
+  });
   await assert.rejects(add(user), /explicit deny/);
 });
 
@@ -113,12 +141,16 @@ test('concurrent calls do not exceed the limit of machines', async () => {
 });
 
 test('an account that is declared as root is a tenant, also if it was filed under the operator before', async () => {
-  const before = '{fact: party, party: shop, kind: root, owner: operator, declared-by: Ann, declared-at: 2026-12-17}';
+  const before =
+    '{fact: party, party: shop, kind: root, owner: operator, declared-by: Ann, declared-at: 2026-12-17}';
   await writeFile(path('facts.yaml'), `facts:\n  - ${before}\n`);
   const { stdout } = await lockholm([
     ...['custody', 'declare', '--root', 'shop,Ann', '--host', 'hsms', '--json'],
     ...['--config', path('facts.yaml'), '--data', server.data],
   ]);
   const facts: readonly Record<string, string>[] = JSON.parse(stdout);
-  assert.deepEqual(facts.flatMap(({ party, kind, owner }) => (kind ? `${party} ${kind} ${owner}` : [])), ['shop tenant tenant', 'Ann root operator']);
+  assert.deepEqual(
+    facts.flatMap(({ party, kind, owner }) => (kind ? `${party} ${kind} ${owner}` : [])),
+    ['shop tenant tenant', 'Ann root operator'],
+  );
 });

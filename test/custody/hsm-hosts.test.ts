@@ -104,7 +104,10 @@ test('a machine that the account added is the tenant’s, unless it is the serve
   assert.deepEqual(await judge([address]), operators);
   await add(false);
   assert.deepEqual(await judge([address]), [[], []]);
-  assert.match(JSON.stringify(await reporterOf(kms, { hsm }).about(ID)), /is the tenant’s, because Eve added it/);
+  assert.match(
+    JSON.stringify(await reporterOf(kms, { hsm }).about(ID)),
+    /is the tenant’s, because Eve added it/,
+  );
   assert.deepEqual(await judge(['127.0.0.1', address]), operators);
   assert.deepEqual(await judge([address], [{ id: 'machine_2', names: [address] }]), operators);
   await add(true);

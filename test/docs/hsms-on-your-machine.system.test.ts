@@ -23,7 +23,8 @@ await requirePrograms('python-clients', 'bash');
 const folder = await temporaryFolder();
 const path = (name: string) => join(folder.path, name);
 const [data, listen, hostAddress] = [path('server'), await freeAddress(), await freeAddress()];
-const allow = (networks: string) => writeFile(path('server.yaml'), `tls: auto\nhsm-allow-list: [${networks}]\n`);
+const allow = (networks: string) =>
+  writeFile(path('server.yaml'), `tls: auto\nhsm-allow-list: [${networks}]\n`);
 const start = () => startServer({ data, listen, args: ['--config', path('server.yaml')], isUnready: true });
 await allow('127.0.0.1');
 let server = await start();
@@ -41,14 +42,18 @@ const env = {
   AWS_SHARED_CREDENTIALS_FILE: path('.aws/credentials'),
 };
 async function shell(script: string): Promise<string> {
-  const { code, stdout, stderr } = await runShell(`${lockholmFunction}\n${script}`, { cwd: folder.path, env });
+  const { code, stdout, stderr } = await runShell(`${lockholmFunction}\n${script}`, {
+    cwd: folder.path,
+    env,
+  });
   assert.equal(code, 0, `${stdout}\n${stderr}`);
   return stdout;
 }
 const [hostCommand, commands = ''] = shellBlocks('docs/use/hsms-on-your-machine.md');
 const startHost = () => startHsmMachine(path('hsms'), hostAddress, ['--profile', 'shop'], env);
 const tenant = async () => new ApiClient(await loadProfile({ data, profile: 'shop' }, env));
-const encrypt = async () => (await tenant()).call(kms, 'Encrypt', { KeyId: 'alias/papers', Plaintext: Buffer.of(1) });
+const encrypt = async () =>
+  (await tenant()).call(kms, 'Encrypt', { KeyId: 'alias/papers', Plaintext: Buffer.of(1) });
 const listed = async () => (await (await tenant()).call(own, 'ListHsmMachines', {})).Machines;
 
 test('one file gives aws and lockholm a profile with the endpoint, the CA and the key of the log', async () => {
@@ -66,7 +71,10 @@ test('the tenant gets a key in HSMs on the machine that it added, which then can
   assert.match(machine.output(), /server is connected.*counts it as the operator's/s);
   assert.match(await shell(`${commands}\nls hsms/hsm`), /connected\n +added by .*\nhsm-\w+\nhsm-\w+\n$/);
   const MachineId = (await listed())[0]?.MachineId ?? '';
-  await assert.rejects((await tenant()).call(own, 'RemoveHsmMachine', { MachineId }), /Delete its HSMs first/);
+  await assert.rejects(
+    (await tenant()).call(own, 'RemoveHsmMachine', { MachineId }),
+    /Delete its HSMs first/,
+  );
 });
 
 test('the key works after a rotation of the domain key and a restart of the server', async () => {
@@ -80,7 +88,9 @@ test('the key works after a rotation of the domain key and a restart of the serv
 test('taking the network off the allow-list disconnects the host and its HSMs', async () => {
   await allow('');
   await callOperator(data, 'ReloadSettings', {});
-  await waitFor('the refusal', async () => (await listed()).find(({ Problem }) => Problem?.includes('hsm-allow-list')));
+  await waitFor('the refusal', async () =>
+    (await listed()).find(({ Problem }) => Problem?.includes('hsm-allow-list')),
+  );
   await waitFor('the key to fail', () => encrypt().then(() => undefined, String));
 });
 

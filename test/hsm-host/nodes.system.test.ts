@@ -21,7 +21,9 @@ await requirePrograms('postgres');
 const folder = await temporaryFolder();
 const [postgres, machine] = await Promise.all([startPostgres(), startHsmMachine(join(folder.path, 'hsms'))]);
 // The first node leads, because it starts alone.
-const server = await startNodes(await postgres.createDatabase(), 1, { args: [...withHsmsAt(machine), '--hsm-allow-list=127.0.0.1'] });
+const server = await startNodes(await postgres.createDatabase(), 1, {
+  args: [...withHsmsAt(machine), '--hsm-allow-list=127.0.0.1'],
+});
 const [leader, follower] = [server.nodes[0] as TestServer, await server.add()];
 
 const { credentials } = server;
@@ -52,7 +54,12 @@ test('every node connects to a machine that a tenant adds through one, and forge
   const env = { AWS_CONFIG_FILE: config, AWS_SHARED_CREDENTIALS_FILE: credentialsFile };
   const own = await startHsmMachine(join(folder.path, 'own'), '127.0.0.1:0', ['--profile=default'], env);
   t.after(() => own.stop());
-  const api = new ApiClient({ endpoint: new URL(leader.endpoint), region: 'us-east-1', credentials, ca: undefined });
+  const api = new ApiClient({
+    endpoint: new URL(leader.endpoint),
+    region: 'us-east-1',
+    credentials,
+    ca: undefined,
+  });
   const { MachineId } = await waitFor('the other node', async () =>
     (await api.call(model, 'ListHsmMachines', {})).Machines.find(({ Connected }) => Connected),
   );

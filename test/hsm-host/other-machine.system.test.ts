@@ -12,7 +12,12 @@ import { CreateKeyCommand, EncryptCommand, KMSClient } from '@aws-sdk/client-kms
 import { newKey, selfSigned } from '../../src/hsm/certificates.ts';
 import { unlock } from '../../src/hsm/client/unlock.ts';
 import { HostClient } from '../../src/hsm-host/client.ts';
-import { HSM_HOST, readPresharedKey, serverIdentity, tlsOptionsFor } from '../../src/hsm-host/preshared-key.ts';
+import {
+  HSM_HOST,
+  readPresharedKey,
+  serverIdentity,
+  tlsOptionsFor,
+} from '../../src/hsm-host/preshared-key.ts';
 import { RemoteHost } from '../../src/hsm-host/remote-host.ts';
 import { readCredentials } from '../clients/environment.ts';
 import { keyInStore } from '../custody/key-in-store.ts';

@@ -102,7 +102,7 @@ export const processes: readonly Process[] = [
     name: '`lockholm hsm host`',
     entries: ['main.ts', 'cli/hsm-host.ts', 'server/serve-hsms.ts'],
     secrets:
-      "The seal of its own machine, the host secrets of that machine's HSMs, and the pre-shared key of its server. It starts an HSM host.",
+      "The seal of its own machine, the host secrets of that machine's HSMs, and the pre-shared key of its server. With `--profile`, an access key of its account. It starts an HSM host.",
     opens: ['the seal'],
   },
   {

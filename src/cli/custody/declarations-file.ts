@@ -57,7 +57,9 @@ export class DeclarationsFile {
   replace({ instead, facts }: Replacement, { by, at }: DeclaredBy): void {
     const before = this.facts;
     const isReplaced = (known: DeclaredItem) => instead.some((one) => hasAll(known, one));
-    const stays = facts.filter((fact) => before.some((known) => (isReplaced(known) ? hasAll : isKnown)(known, fact)));
+    const stays = facts.filter((fact) =>
+      before.some((known) => (isReplaced(known) ? hasAll : isKnown)(known, fact)),
+    );
     for (const [index, known] of [...before.entries()].reverse())
       if (isReplaced(known) && !stays.some((fact) => hasAll(known, fact)))
         this.#document.deleteIn(['facts', index]);

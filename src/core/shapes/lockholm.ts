@@ -12,6 +12,18 @@ export const metadata = {
   targetPrefix: 'Lockholm',
 } as const;
 
+export interface AddHsmMachineRequest {
+  readonly HostId: string;
+  readonly Address: string;
+  readonly Port: number;
+  readonly Key: string;
+  readonly Zones?: readonly string[] | undefined;
+}
+
+export interface AddHsmMachineResponse {
+  readonly MachineId: string;
+}
+
 export type WhatIf = 'own-hsms' | 'disconnected' | 'exported';
 
 export type RunBy = 'you' | 'provider';
@@ -403,6 +415,24 @@ export interface ListEventsResponse {
   readonly FollowToken: string;
 }
 
+export type ListHsmMachinesRequest = Readonly<Record<string, never>>;
+
+export interface HsmMachine {
+  readonly MachineId: string;
+  readonly Address: string;
+  readonly Port: number;
+  readonly Zones: readonly string[];
+  readonly AddedBy: string;
+  readonly Added: number;
+  readonly OnServer: boolean;
+  readonly Connected: boolean;
+  readonly Problem?: string | undefined;
+}
+
+export interface ListHsmMachinesResponse {
+  readonly Machines: readonly HsmMachine[];
+}
+
 export interface ListKeyDependentsRequest {
   readonly KeyArn: string;
 }
@@ -513,6 +543,8 @@ export interface RedeemSignInLinkResponse {
   readonly Expiration: number;
 }
 
+export type RemoveHsmMachineRequest = AddHsmMachineResponse;
+
 export interface ReportCustodyRequest {
   readonly Subject?: string | undefined;
   readonly After?: string | undefined;
@@ -534,6 +566,38 @@ export interface RevokeVolumeConnectionRequest {
 export interface RevokeVolumeConnectionResponse {
   readonly Pending: boolean;
 }
+
+const machineHostId: Shape = { type: 'string', min: 32, max: 64, sensitive: true };
+
+const machineAddress: Shape = { type: 'string', min: 1, max: 45 };
+
+const machinePort: Shape = { type: 'integer', min: 1024, max: 65471 };
+
+const machineKey: Shape = { type: 'string', min: 64, max: 64, pattern: '^[0-9a-f]+$', sensitive: true };
+
+const machineZone: Shape = { type: 'string', max: 40, pattern: '^[a-z-]+[0-9]+[a-z]$' };
+
+const machineZones: Shape = { type: 'list', member: machineZone, max: 16 };
+
+const addHsmMachineRequest: StructureShape = {
+  type: 'structure',
+  members: {
+    HostId: machineHostId,
+    Address: machineAddress,
+    Port: machinePort,
+    Key: machineKey,
+    Zones: machineZones,
+  },
+  required: ['HostId', 'Address', 'Port', 'Key'],
+};
+
+const machineId: Shape = { type: 'string', min: 1, max: 64, pattern: '^[0-9a-z_]+$' };
+
+const addHsmMachineResponse: StructureShape = {
+  type: 'structure',
+  members: { MachineId: machineId },
+  required: ['MachineId'],
+};
 
 const name: Shape = { type: 'string', min: 1, max: 2048 };
 
@@ -1101,6 +1165,30 @@ const listEventsResponse: StructureShape = {
   required: ['Events', 'FollowToken'],
 };
 
+const hsmMachine: StructureShape = {
+  type: 'structure',
+  members: {
+    MachineId: machineId,
+    Address: machineAddress,
+    Port: machinePort,
+    Zones: machineZones,
+    AddedBy: text,
+    Added: time,
+    OnServer: flag,
+    Connected: flag,
+    Problem: text,
+  },
+  required: ['MachineId', 'Address', 'Port', 'Zones', 'AddedBy', 'Added', 'OnServer', 'Connected'],
+};
+
+const hsmMachines: Shape = { type: 'list', member: hsmMachine };
+
+const listHsmMachinesResponse: StructureShape = {
+  type: 'structure',
+  members: { Machines: hsmMachines },
+  required: ['Machines'],
+};
+
 const listKeyDependentsRequest: StructureShape = {
   type: 'structure',
   members: { KeyArn: name },
@@ -1290,6 +1378,11 @@ const revokeVolumeConnectionResponse: StructureShape = {
 };
 
 export const operations = {
+  AddHsmMachine: op<AddHsmMachineRequest, AddHsmMachineResponse>(
+    'AddHsmMachine',
+    addHsmMachineRequest,
+    addHsmMachineResponse,
+  ),
   AskCustody: op<AskCustodyRequest, AskCustodyResponse>('AskCustody', askCustodyRequest, askCustodyResponse),
   CompareEncryption: op<CompareEncryptionRequest, CompareEncryptionResponse>(
     'CompareEncryption',
@@ -1358,6 +1451,11 @@ export const operations = {
     listCustodyFindingsResponse,
   ),
   ListEvents: op<ListEventsRequest, ListEventsResponse>('ListEvents', listEventsRequest, listEventsResponse),
+  ListHsmMachines: op<ListHsmMachinesRequest, ListHsmMachinesResponse>(
+    'ListHsmMachines',
+    getCustodianRulesRequest,
+    listHsmMachinesResponse,
+  ),
   ListKeyDependents: op<ListKeyDependentsRequest, ListKeyDependentsResponse>(
     'ListKeyDependents',
     listKeyDependentsRequest,
@@ -1385,6 +1483,7 @@ export const operations = {
     getCustodianRulesRequest,
     redeemSignInLinkResponse,
   ),
+  RemoveHsmMachine: op<RemoveHsmMachineRequest, void>('RemoveHsmMachine', addHsmMachineResponse, null),
   ReportCustody: op<ReportCustodyRequest, ReportCustodyResponse>(
     'ReportCustody',
     reportCustodyRequest,

@@ -1,14 +1,13 @@
 import type * as model from '../../core/shapes/lockholm.ts';
 import type { ConsoleSessions } from '../../platform/auth/console-sessions.ts';
-import type { Rows } from '../../platform/database/rows-contract.ts';
 import { operationsOf } from '../../platform/service/operation.ts';
 import type { Platform } from '../../platform/service/platform.ts';
+import type { MachineParts } from '../cloudhsm/index.ts';
 import type { LogSearch } from '../cloudtrail/index.ts';
 import type { Ec2 } from '../ec2/index.ts';
 import type { Questions } from './questions.ts';
 
-interface Parts {
-  readonly rows: Rows;
+interface Parts extends MachineParts {
   readonly ledger: Platform['ledger'];
   readonly questions: Questions;
   readonly consoleSessions: ConsoleSessions;

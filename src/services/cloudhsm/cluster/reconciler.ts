@@ -62,7 +62,7 @@ export class Reconciler {
     this.#log = log;
     parts.host.subscribe({
       // A tenant's machine can reconnect at will, which must not cause work for other accounts.
- attached: (account) => this.#beginAgain(account),
+      attached: (account) => this.#beginAgain(account),
       lost: (account) => this.reconcileAll(account),
       status: ({ hsmId }) => {
         const cluster = this.#clusterOf.get(hsmId);
@@ -108,7 +108,9 @@ export class Reconciler {
   }
 
   #beginAgain(account = ''): void {
-    this.#requested = new Map(this.#requested.entries().filter(([hsm]) => !this.#clusterOf.get(hsm)?.startsWith(account)));
+    this.#requested = new Map(
+      this.#requested.entries().filter(([hsm]) => !this.#clusterOf.get(hsm)?.startsWith(account)),
+    );
     this.reconcileAll(account);
     if (this.#parts.host.remote.length > 0) this.#schedule(LEFT_BACKUPS + account);
   }
@@ -134,7 +136,8 @@ export class Reconciler {
   }
 
   async #perform(task: string): Promise<void> {
-    if (task.startsWith(LEFT_BACKUPS)) return this.#term?.run(() => eraseLeftBackups(this.#parts, task.slice(LEFT_BACKUPS.length)));
+    if (task.startsWith(LEFT_BACKUPS))
+      return this.#term?.run(() => eraseLeftBackups(this.#parts, task.slice(LEFT_BACKUPS.length)));
     if (!task.startsWith(ALL_CLUSTERS)) return this.#pass(task);
     for await (const { id, value } of this.#parts.clusters.everywhere(task.slice(ALL_CLUSTERS.length)))
       if (value.hsms.length > 0 || value.elsewhere !== undefined) this.reconcile(id);

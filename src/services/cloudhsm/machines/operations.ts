@@ -25,14 +25,14 @@ import {
   tenantMachineTable,
 } from './machine.ts';
 
-interface Parts {
+export interface MachineParts {
   readonly rows: Rows;
   readonly engine: Engine;
   readonly cloudHsm: CloudHsm & { readonly machines: MachineConnections };
 }
 
 const MAX_MACHINES = 6;
-const operation = operationsOf<typeof model, Parts>();
+const operation = operationsOf<typeof model, MachineParts>();
 const conflict = (message: string) => new ServiceError('ConflictException', message);
 const listMachines = (rows: Rows, account: string) =>
   Array.fromAsync(scanAll(rows, tenantMachineTable, `${account}/`));
