@@ -43,7 +43,7 @@ export function registerHsmHost(program: Command, { flags, start }: HsmHostParts
     );
   command.action(async (options: AddOptions, self: Command) => {
     const plan = await planMachine(options);
-    const served = await start({ ...givenFlags(self), ...(plan && { listen: plan.listen }) });
+    const served = await start({ ...plan?.defaults, ...givenFlags(self) });
     const { version, address, data, keyFile, sealBesideData, stopped } = served;
     const use =
       (await plan?.add(served)) ??

@@ -39,7 +39,7 @@ function startHost(t: TestContext, id = 'm') {
     const [near, far] = await makePair();
     host.attach(near);
     await new Promise<void>((attached) => {
-      client.subscribe({ attached, lost: () => undefined, status: () => undefined });
+      client.subscribe({ attached: () => attached(), lost: () => undefined, status: () => undefined });
       client.attach(far);
     });
     return client;

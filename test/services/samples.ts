@@ -97,7 +97,7 @@ async function derivedSamples(
       if (/^Tag(?:s|List)$/.test(member)) return shape.type === 'map' ? { env: 'prod' } : Tags;
       if (shape.type === 'blob') return Buffer.from(SECRET);
       if (shape.type !== 'string') return undefined;
-      if (shape.sensitive) return SECRET;
+      if (shape.sensitive) return SECRET.length < (shape.min ?? 0) ? 'a'.repeat(shape.min ?? 0) : SECRET;
       if (/Key(?:Id|Arn)$/.test(member)) return key;
       if (!required.includes(member)) return undefined;
       return /Arn$/i.test(member) ? arn : /(?:Name|Id)$/.test(member) ? resource : undefined;

@@ -91,7 +91,7 @@ async function followMachines(platform: Platform): Promise<MachineConnections> {
     changes === 'unknown' ? machines.load() : Promise.all(changes.map(({ id }) => machines.load(id))),
   );
   await machines.load();
-  platform.onReady(() => platform.closing.defer(repeat(ALLOW_LIST_MS, () => machines.refresh())));
+  platform.closing.defer(repeat(ALLOW_LIST_MS, () => machines.refresh()));
   return machines;
 }
 

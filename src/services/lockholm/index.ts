@@ -13,7 +13,7 @@ import { ec2Service, getVolumeConnection, revokeVolumeConnection } from '../ec2/
 import { getAccountLaw, putAccountLaw } from './account-law.ts';
 import { getAccountUsage } from './account-usage.ts';
 import { countEvents, listEvents } from './events.ts';
-import { operation } from './operation.ts';
+import { operation, type Parts } from './operation.ts';
 import { getCustodianRules, listOperatorActions, listOrders } from './oversight.ts';
 import { getCheckpoint, getLogProof, listLogEntries } from './proofs.ts';
 import { type CustodyOperation, Questions } from './questions.ts';
@@ -35,7 +35,7 @@ const question = <N extends CustodyOperation>(
     run: (input, { account }, _, { questions }) => questions.answer(account, name, input),
   });
 
-export const lockholmService = defineService({
+export const lockholmService = defineService<Parts, Parts, keyof typeof model.operations>({
   name: 'lockholm',
   actionPrefix: 'lockholm',
   model,

@@ -7,7 +7,7 @@ import type { LogSearch } from '../cloudtrail/index.ts';
 import type { Ec2 } from '../ec2/index.ts';
 import type { Questions } from './questions.ts';
 
-interface Parts extends MachineParts {
+export interface Parts extends MachineParts {
   readonly ledger: Platform['ledger'];
   readonly questions: Questions;
   readonly consoleSessions: ConsoleSessions;

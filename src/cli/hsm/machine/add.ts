@@ -37,7 +37,7 @@ const DEFAULT_PORT = 2220;
 const CONNECT_MS = 45_000;
 const POLL_MS = 500;
 
-/** Returns where the host must listen, and a function that adds it and returns what to print. Undefined without a profile. */
+/** Returns the host's default flags, and a function that adds it and returns what to print. Undefined without a profile. */
 export async function planMachine(options: AddOptions) {
   if (options.profile === undefined) {
     if ((options.address ?? options.zones) === undefined) return undefined;
@@ -49,9 +49,9 @@ export async function planMachine(options: AddOptions) {
     throw new Failure(
       `${origin} has no TLS, so the key of this machine would cross the network in clear. Use https.`,
     );
-  const listen = options.listen ?? process.env.LOCKHOLM_LISTEN;
+  const isSet = options.listen ?? process.env.LOCKHOLM_LISTEN ?? process.env.LOCKHOLM_CONFIG;
   return {
-    listen: listen ?? addressText({ host: await addressTowards(hostname), port: DEFAULT_PORT }),
+    defaults: isSet ? {} : { listen: addressText({ host: await addressTowards(hostname), port: DEFAULT_PORT }) },
     add: (host: RunningHost): Promise<string> =>
       addMachine(api, host, options).catch(async (error: unknown) => {
         // Existing HSMs must start again even while the server is down, or after the profile's key was replaced.
