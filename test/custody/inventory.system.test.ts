@@ -18,10 +18,13 @@ const filesIn = async (folder: string): Promise<readonly string[]> =>
     .filter((entry) => entry.isFile())
     .map(({ parentPath, name }) => relative(folder, join(parentPath, name)));
 
-test('each kind of token is in one table, or two with external key stores, which name it as their secret', () => {
+test('each kind of token is in one table, or more with external key stores and HSM machines, which name it as their secret', () => {
   const named = allTables.filter(({ token }) => token !== 'none').map(({ secret }) => secret);
-  // The proxy has access keys of its own, and its client has credentials of stores.
-  assert.deepEqual(named.sort(), [...tokenKinds, 'access-key-secret', 'store-credential'].sort());
+  // The proxy has access keys of its own, and its client has credentials of stores. The key of a machine is one too.
+  assert.deepEqual(
+    named.sort(),
+    [...tokenKinds, 'access-key-secret', 'store-credential', 'store-credential'].sort(),
+  );
 });
 
 test('no label reaches HKDF without an entry', async () => {

@@ -73,8 +73,14 @@ async function join(path: string, options: Options): Promise<void> {
   const profiles = await saveProfiles(file, options.profile);
   const { account, endpoint, region, logKey } = file;
   if (endpoint.startsWith('http:')) printNotice(`${endpoint} has no TLS: the network sees your data.`);
-  for (const name of ['AWS_ENDPOINT_URL', 'AWS_REGION', 'AWS_DEFAULT_REGION', ...(file.ca ? ['AWS_CA_BUNDLE'] : [])])
-    if (process.env[name]) printNotice(`${name} overrides the profile. To use the profile, run: unset ${name}`);
+  for (const name of [
+    'AWS_ENDPOINT_URL',
+    'AWS_REGION',
+    'AWS_DEFAULT_REGION',
+    ...(file.ca ? ['AWS_CA_BUNDLE'] : []),
+  ])
+    if (process.env[name])
+      printNotice(`${name} overrides the profile. To use the profile, run: unset ${name}`);
   if (options.json)
     return printJson({
       AccountId: account,

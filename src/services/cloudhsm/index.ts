@@ -72,7 +72,12 @@ export {
 export { Clusters } from './clusters.ts';
 export { clusterIdIn } from './ids.ts';
 export { isTenantMachine, type TenantMachine, tenantMachineTable } from './machines/machine.ts';
-export { addHsmMachine, listHsmMachines, type MachineParts, removeHsmMachine } from './machines/operations.ts';
+export {
+  addHsmMachine,
+  listHsmMachines,
+  type MachineParts,
+  removeHsmMachine,
+} from './machines/operations.ts';
 export type { SavedCluster } from './operator/cluster-backups.ts';
 export type { ClusterImage, ClusterImages, StaleCluster } from './operator/cluster-images.ts';
 export { deviceStates } from './operator/hsm-inventory.ts';

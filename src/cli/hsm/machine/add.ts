@@ -51,7 +51,9 @@ export async function planMachine(options: AddOptions) {
     );
   const isSet = options.listen ?? process.env.LOCKHOLM_LISTEN ?? process.env.LOCKHOLM_CONFIG;
   return {
-    defaults: isSet ? {} : { listen: addressText({ host: await addressTowards(hostname), port: DEFAULT_PORT }) },
+    defaults: isSet
+      ? {}
+      : { listen: addressText({ host: await addressTowards(hostname), port: DEFAULT_PORT }) },
     add: (host: RunningHost): Promise<string> =>
       addMachine(api, host, options).catch(async (error: unknown) => {
         // Existing HSMs must start again even while the server is down, or after the profile's key was replaced.
