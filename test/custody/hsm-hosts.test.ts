@@ -91,6 +91,29 @@ for (const [other, party] of [
     assert.deepEqual((await judged()).exposed, parties);
   });
 
+test('a machine that the account added is the tenant’s, unless it is the server’s, removed, or shares its name', async () => {
+  const [id, address] = ['machine_1', '203.0.113.7'];
+  const judge = async (names: readonly string[], more: readonly object[] = []) => {
+    await putCluster(id, { elsewhere: id, machines: [{ id, names }, ...more], hsms: [hsmOn(id)] });
+    const { readers, exposed } = await judged();
+    return [readers, exposed];
+  };
+  const add = (wasOnServer: boolean) =>
+    overwriteRow(kms.rows, 'hsm-machine', `${ACCOUNT}/${id}`, { addedBy: 'Eve', added: 0, wasOnServer });
+  const operators = [['root'], ['root']];
+  assert.deepEqual(await judge([address]), operators);
+  await add(false);
+  assert.deepEqual(await judge([address]), [[], []]);
+  assert.match(
+    JSON.stringify(await reporterOf(kms, { hsm }).about(ID)),
+    /is the tenant’s, because Eve added it/,
+  );
+  assert.deepEqual(await judge(['127.0.0.1', address]), operators);
+  assert.deepEqual(await judge([address], [{ id: 'machine_2', names: [address] }]), operators);
+  await add(true);
+  assert.deepEqual(await judge([address]), operators);
+});
+
 test('a key that was deleted after an HSM was lost is still in that HSM', async () => {
   await putCluster('partners', { lost: [{ ...hsmOn('partners'), deleted: 5 }] });
   const hosts = async (erased: number) =>

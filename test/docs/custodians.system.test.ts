@@ -17,7 +17,7 @@ after(() => server.stop());
 const cwd = dirname(server.data);
 
 async function shell(script: string) {
-  const env = { ...programEnvironment, PATH: process.env.PATH ?? '' };
+  const env = { ...programEnvironment, PATH: process.env.PATH ?? '', HOME: cwd };
   const run = await runShell(`${lockholmFunction}\n${script}`, { cwd, env });
   assert.equal(run.code, 0, run.stderr);
   return run;
@@ -31,7 +31,7 @@ test('three people get from nothing to an approved and reviewed action', async (
     stdout,
     /refused\n.*CreateAccount +ana +ben +open.*CreateAccount +ana +ben +justified \(cho\)/s,
   );
-  assert.doesNotMatch(stdout + stderr, /aws_secret_access_key/);
+  assert.doesNotMatch(stdout + stderr, /secret_?access_?key/i);
 });
 
 test("ssh-keygen verifies the signatures in the tenant's log", async () => {
@@ -47,15 +47,14 @@ test("ssh-keygen verifies the signatures in the tenant's log", async () => {
 
 test('a tenant sees an announced recipient and cancels it; requests and findings pass through pipes', async () => {
   const { stdout } = await shell(`
-    tenant() { AWS_SHARED_CREDENTIALS_FILE=tenant-credentials lockholm account recipient "$@" \\
-      --profile lockholm-111122223333 --region us-east-1 --endpoint-url ${server.endpoint}; }
+    tenant() { lockholm account recipient "$@" --profile shop; }
     sign() { lockholm custodians approve - --yes --key $1; }
     lockholm account announce-recipient 111122223333 $(age-keygen | age-keygen -y) --request - --by ana --reason lost |
       sign ana | sign ben | lockholm custodians run -
     lockholm custodians review $(lockholm custodians review | awk '/Announce/ { print $1 }') --verdict unjustified --note no --finding - |
       sign cho | lockholm custodians run -
     tenant
-    tenant $(age-keygen -y tenant.key)`);
+    tenant $(lockholm account join --new-key)`);
   assert.match(
     stdout,
     /cho has reviewed.*the operator replaces it.*\nThe account's recipient is age1\w+\.\n$/s,

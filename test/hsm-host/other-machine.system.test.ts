@@ -12,7 +12,12 @@ import { CreateKeyCommand, EncryptCommand, KMSClient } from '@aws-sdk/client-kms
 import { newKey, selfSigned } from '../../src/hsm/certificates.ts';
 import { unlock } from '../../src/hsm/client/unlock.ts';
 import { HostClient } from '../../src/hsm-host/client.ts';
-import { HSM_HOST, serverIdentity, tlsOptionsFor } from '../../src/hsm-host/preshared-key.ts';
+import {
+  HSM_HOST,
+  readPresharedKey,
+  serverIdentity,
+  tlsOptionsFor,
+} from '../../src/hsm-host/preshared-key.ts';
 import { RemoteHost } from '../../src/hsm-host/remote-host.ts';
 import { readCredentials } from '../clients/environment.ts';
 import { keyInStore } from '../custody/key-in-store.ts';
@@ -164,7 +169,10 @@ test('the key gives access only to HSM files and backups, and a wrong key gives 
     const warn = () => undefined;
     const address = { host, port: Number(port) };
     const client = new HostClient({ requestPair: () => undefined, machine: host });
-    new RemoteHost({ address, keyFile: withKey, warn }).dial(client, serverIdentity('a'));
+    new RemoteHost({ address, readKey: () => readPresharedKey(withKey), warn }).dial(
+      client,
+      serverIdentity('a'),
+    );
     return client;
   };
   const precious = join(folder.path, 'precious');
@@ -213,7 +221,7 @@ test('a peer with a trusted certificate instead of the key is not accepted as th
     );
     new RemoteHost({
       address,
-      keyFile: machine.keyFile,
+      readKey: () => readPresharedKey(machine.keyFile),
       warn: (_event, { reason }) => resolve(String(reason)),
     }).dial(client, serverIdentity('a'));
   });

@@ -56,9 +56,12 @@ export class DeclarationsFile {
   /** Replaces earlier answers. A fact that is declared again keeps its original author and date. */
   replace({ instead, facts }: Replacement, { by, at }: DeclaredBy): void {
     const before = this.facts;
-    const stays = facts.filter((fact) => before.some((known) => isKnown(known, fact)));
+    const isReplaced = (known: DeclaredItem) => instead.some((one) => hasAll(known, one));
+    const stays = facts.filter((fact) =>
+      before.some((known) => (isReplaced(known) ? hasAll : isKnown)(known, fact)),
+    );
     for (const [index, known] of [...before.entries()].reverse())
-      if (instead.some((one) => hasAll(known, one)) && !stays.some((fact) => hasAll(known, fact)))
+      if (isReplaced(known) && !stays.some((fact) => hasAll(known, fact)))
         this.#document.deleteIn(['facts', index]);
     for (const fact of facts.filter((one) => !stays.includes(one))) {
       if (!this.#document.has('facts')) this.#document.set('facts', this.#document.createNode([]));

@@ -161,8 +161,8 @@ async function erase(stored: StoredBackup, now: number, parts: CloudHsm): Promis
 }
 
 /** Erases the files of deleted backups on the machines that are connected again. */
-export async function eraseLeftBackups(parts: CloudHsm): Promise<void> {
-  for await (const stored of parts.backups.everywhere()) {
+export async function eraseLeftBackups(parts: CloudHsm, account = ''): Promise<void> {
+  for await (const stored of parts.backups.everywhere(account)) {
     if (stored.value.state !== 'DELETED') continue;
     const machines = await eraseRemoteCopies(stored.value, parts);
     if (machines.length < remoteCopiesOf(stored.value).length)

@@ -28,7 +28,7 @@ import { tamperingOf } from './tampering.ts';
 export type ClusterLog = Pick<Log, 'warn' | 'error'>;
 
 const RETRY_MS = 1000;
-/** The names of the tasks that are not about one cluster. The others are named by the id of their cluster's row. */
+/** These begin the names of tasks about many clusters, and an account may follow. The others are named by the id of their cluster's row. */
 const ALL_CLUSTERS = 'all clusters';
 const LEFT_BACKUPS = 'left backups';
 
@@ -61,8 +61,9 @@ export class Reconciler {
     this.#parts = parts;
     this.#log = log;
     parts.host.subscribe({
-      attached: () => this.#beginAgain(),
-      lost: () => this.reconcileAll(),
+      // A tenant's machine can reconnect at will, which must not cause work for other accounts.
+      attached: (account) => this.#beginAgain(account),
+      lost: (account) => this.reconcileAll(account),
       status: ({ hsmId }) => {
         const cluster = this.#clusterOf.get(hsmId);
         if (cluster !== undefined) this.reconcile(cluster);
@@ -90,9 +91,9 @@ export class Reconciler {
     };
   }
 
-  /** Reconciles every cluster in the background, for example after a start. */
-  reconcileAll(): void {
-    this.#schedule(ALL_CLUSTERS);
+  /** Reconciles every cluster, or those of one account, in the background, for example after a start. */
+  reconcileAll(account = ''): void {
+    this.#schedule(ALL_CLUSTERS + account);
   }
 
   /** Reconciles one cluster in the background. `cluster` is the row's id. Never throws. */
@@ -106,10 +107,12 @@ export class Reconciler {
     await Promise.all(this.#running.values());
   }
 
-  #beginAgain(): void {
-    this.#requested = new Map();
-    this.reconcileAll();
-    if (this.#parts.host.remote.length > 0) this.#schedule(LEFT_BACKUPS);
+  #beginAgain(account = ''): void {
+    this.#requested = new Map(
+      this.#requested.entries().filter(([hsm]) => !this.#clusterOf.get(hsm)?.startsWith(account)),
+    );
+    this.reconcileAll(account);
+    if (this.#parts.host.remote.length > 0) this.#schedule(LEFT_BACKUPS + account);
   }
 
   #schedule(task: string): void {
@@ -133,9 +136,10 @@ export class Reconciler {
   }
 
   async #perform(task: string): Promise<void> {
-    if (task === LEFT_BACKUPS) return this.#term?.run(() => eraseLeftBackups(this.#parts));
-    if (task !== ALL_CLUSTERS) return this.#pass(task);
-    for await (const { id, value } of this.#parts.clusters.everywhere())
+    if (task.startsWith(LEFT_BACKUPS))
+      return this.#term?.run(() => eraseLeftBackups(this.#parts, task.slice(LEFT_BACKUPS.length)));
+    if (!task.startsWith(ALL_CLUSTERS)) return this.#pass(task);
+    for await (const { id, value } of this.#parts.clusters.everywhere(task.slice(ALL_CLUSTERS.length)))
       if (value.hsms.length > 0 || value.elsewhere !== undefined) this.reconcile(id);
   }
 
