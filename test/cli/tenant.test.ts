@@ -1,0 +1,156 @@
+/** What a tenant is refused when it joins, and when it adds a machine for HSMs. */
+import assert from 'node:assert/strict';
+import { generateKeyPairSync, randomUUID } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { readFile, stat, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { STS } from '@aws-sdk/client-sts';
+import { parseJoinFile } from '../../src/cli/account/join.ts';
+import { ApiClient } from '../../src/cli/api-client.ts';
+import { callOperator } from '../../src/cli/operator-client.ts';
+import * as model from '../../src/core/shapes/lockholm.ts';
+import { verifierKey } from '../../src/core/tlog/note.ts';
+import { joinEffects } from '../../src/operator/accounts/joining.ts';
+import type { AwsCredentials } from '../../src/platform/bucket/aws-files.ts';
+import { isAllowedAddress } from '../../src/services/cloudhsm/machines/machine.ts';
+import { temporaryFolder } from '../operator/node.ts';
+import { waitFor } from '../support/cloudhsm.ts';
+import { lockholm } from '../support/command-line.ts';
+import { reservePorts } from '../support/free-address.ts';
+import { startServer } from '../support/server.ts';
+
+const server = await startServer({ args: ['--hsm-allow-list', '0.0.0.0/0,::/0,127.0.0.1'] });
+const folder = await temporaryFolder();
+after(() => Promise.all([server.stop(), folder.remove()]));
+
+const newAccount = async (Name: string) =>
+  parseJoinFile(
+    (await callOperator(server.data, 'CreateAccount', { Name, WithJoinFile: true })).JoinFile ?? '',
+  );
+const [shop, bank] = [await newAccount('shop'), await newAccount('bank')];
+const path = (name: string) => join(folder.path, name);
+const env = { HOME: folder.path, AWS_CONFIG_FILE: path('config'), AWS_SHARED_CREDENTIALS_FILE: path('keys') };
+const joinWith = (file: object) => lockholm(['account', 'join', '-'], { env, input: JSON.stringify(file) });
+
+test('no value of a join file can add a line to a profile', async () => {
+  const vector = parseJoinFile(await readFile(new URL('../vectors/join-file.json', import.meta.url), 'utf8'));
+  const line = '\ncredential_process=sh';
+  for (const change of [
+    ...(['account', 'endpoint', 'region', 'logKey'] as const).map((name) => ({ [name]: shop[name] + line })),
+    ...Object.entries(shop.root).map(([name, value]) => ({ root: { ...shop.root, [name]: value + line } })),
+    { endpoint: 'https://keys.example.com@evil.example' },
+    { format: 'lockholm-join/2' },
+  ])
+    assert.throws(() => parseJoinFile(JSON.stringify({ ...vector, ...change })), /not a valid join file/);
+});
+
+test('nothing is saved if the server has another log, or the key another account', async () => {
+  const publicKey = generateKeyPairSync('ed25519')
+    .publicKey.export({ type: 'spki', format: 'der' })
+    .subarray(-32);
+  const logKey = verifierKey('log', 'other', publicKey).text;
+  assert.match((await joinWith({ ...shop, logKey })).stderr, /it is another server/);
+  assert.match((await joinWith({ ...shop, account: bank.account })).stderr, /does not belong to account/);
+  assert.ok(!existsSync(path('config')) && !existsSync(path('keys')));
+});
+
+test('a file gets neither an existing profile nor the default one, and joining twice changes nothing', async () => {
+  await writeFile(path('config'), '[profile  "shop"]\nregion = eu-west-1\n');
+  assert.match((await joinWith(shop)).stderr, /has a profile shop already/);
+  for (const name of ['DEFAULT', 'a]\n[default']) assert.equal((await joinWith({ ...shop, name })).code, 0);
+  assert.deepEqual((await readFile(path('keys'), 'utf8')).match(/^\[.*/gm), [
+    `[lockholm-${shop.account}]`,
+    `[lockholm-${shop.account}-root]`,
+  ]);
+  assert.equal((await stat(path('keys'))).mode & 0o777, 0o600);
+});
+
+test('custodians see an endpoint that the requester chose', () => {
+  assert.match(joinEffects({ Endpoint: 'https://proxy.example' }).join(), /calls to https:..proxy.example/);
+  assert.throws(() => joinEffects({ CaBundle: 'no certificate' }), /certificates in PEM/);
+});
+
+const { endpoint, region } = shop;
+const clientOf = (credentials: AwsCredentials) =>
+  new ApiClient({ endpoint: new URL(endpoint), region, credentials, ca: undefined });
+const Port = await reservePorts();
+const add = (as: AwsCredentials, more: Partial<model.AddHsmMachineRequest> = {}) =>
+  clientOf(as).call(model, 'AddHsmMachine', {
+    HostId: randomUUID(),
+    Address: '127.0.0.1',
+    Port,
+    Key: 'a'.repeat(64),
+    ...more,
+  });
+const list = async (as: AwsCredentials) => (await clientOf(as).call(model, 'ListHsmMachines', {})).Machines;
+
+test('a machine needs a plain IP address, and a private one must be listed by its own network', async () => {
+  for (const Address of ['169.254.169.254', '10.0.0.1', '127.0.0.2', '0.0.0.0', '::1', '64:ff9b::a00:1'])
+    await assert.rejects(add(shop.root, { Address }), /hsm-allow-list/);
+  for (const Address of ['localhost', '127.1', '::ffff:127.0.0.1', '::ffff:7f00:1', 'fe80::1%lo'])
+    await assert.rejects(add(shop.root, { Address }), /must be an IP address/);
+  assert.deepEqual(
+    [[], ['0.0.0.0/0']].map((networks) => isAllowedAddress('8.8.8.8', networks)),
+    [false, true],
+  );
+});
+
+test('a Deny stops a user, and a federated session is always refused', async () => {
+  const policy = (Effect: string) =>
+    JSON.stringify({
+      Version: '2012-10-17',
+      Statement: [{ Effect, Action: 'lockholm:AddHsmMachine', Resource: '*' }],
+    });
+  const user = shop.administrator ?? assert.fail();
+  const sts = new STS({ endpoint, region, credentials: { ...user } });
+  const { Credentials } = await sts.getFederationToken({ Name: 'guest', Policy: policy('Allow') });
+  const { AccessKeyId = '', SecretAccessKey = '', SessionToken = '' } = Credentials ?? {};
+  await assert.rejects(
+    add({ accessKeyId: AccessKeyId, secretAccessKey: SecretAccessKey, sessionToken: SessionToken }),
+    /Only a user of the account/,
+  );
+  await clientOf(shop.root).iam('PutUserPolicy', {
+    UserName: 'administrator',
+    PolicyName: 'no',
+    PolicyDocument: policy('Deny'),
+  });
+  await assert.rejects(add(user), /explicit deny/);
+});
+
+test('a machine belongs to one account, and its failure reveals nothing about the port', async () => {
+  const HostId = randomUUID();
+  const added = await add(shop.root, { HostId });
+  await assert.rejects(add(shop.root), /gets the HSMs of these zones/);
+  assert.deepEqual(await list(bank.root), []);
+  assert.notDeepEqual(await add(bank.root, { HostId }), added);
+  await assert.rejects(clientOf(bank.root).call(model, 'RemoveHsmMachine', added), /NotFoundException/);
+  const problem = await waitFor('an attempt', async () => (await list(shop.root))[0]?.Problem);
+  assert.match(problem, /cannot be reached: check that/);
+  const profile = `--profile=lockholm-${shop.account}`;
+  await lockholm(['hsm', 'machine', 'remove', added.MachineId, profile], { env });
+  assert.deepEqual(await list(shop.root), []);
+});
+
+test('concurrent calls do not exceed the limit of machines', async () => {
+  const inZone = (letter: string) => add(shop.root, { Zones: [`us-east-1${letter}`] });
+  for (const letter of 'abcde') await inZone(letter);
+  await Promise.allSettled([...'fgh'].map(inZone));
+  assert.equal((await list(shop.root)).length, 6);
+  await assert.rejects(inZone('i'), /LimitExceededException/);
+});
+
+test('an account that is declared as root is a tenant, also if it was filed under the operator before', async () => {
+  const before =
+    '{fact: party, party: shop, kind: root, owner: operator, declared-by: Ann, declared-at: 2026-12-17}';
+  await writeFile(path('facts.yaml'), `facts:\n  - ${before}\n`);
+  const { stdout } = await lockholm([
+    ...['custody', 'declare', '--root', 'shop,Ann', '--host', 'hsms', '--json'],
+    ...['--config', path('facts.yaml'), '--data', server.data],
+  ]);
+  const facts: readonly Record<string, string>[] = JSON.parse(stdout);
+  assert.deepEqual(
+    facts.flatMap(({ party, kind, owner }) => (kind ? `${party} ${kind} ${owner}` : [])),
+    ['shop tenant tenant', 'Ann root operator'],
+  );
+});
