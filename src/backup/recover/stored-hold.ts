@@ -7,9 +7,8 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { canonicalJson } from '../../core/canonical-json.ts';
-import { syncFolder } from '../../engine/seal/sync-folder.ts';
 import { holdPath, pendingRestorePath } from '../../platform/files/data-files.ts';
-import { replaceFileDurably } from '../../platform/files/durable-file.ts';
+import { replaceFileDurably, syncFolderNow } from '../../platform/files/durable-file.ts';
 import { BackupError } from '../errors.ts';
 import type { PendingRestore } from '../restore/pending-restore.ts';
 import { recoveringPath } from './replace-data.ts';
@@ -25,7 +24,7 @@ export function storeHold(data: string, time: number): void {
     writeFileSync(holdPath(data), `${time}\n`, { mode: 0o600, flush: true });
   } finally {
     // A full disk leaves an empty file, which holds the server too.
-    syncFolder(data);
+    syncFolderNow(data);
   }
 }
 

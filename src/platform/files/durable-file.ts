@@ -1,5 +1,5 @@
 /** Writes files atomically and durably, so that both their content and their name survive a power cut. */
-import { constants, fstatSync, statSync } from 'node:fs';
+import { closeSync, constants, fstatSync, fsyncSync, openSync, statSync } from 'node:fs';
 import { type FileHandle, open, readFile, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { ignoreMissing } from './missing-files.ts';
@@ -11,6 +11,16 @@ export async function syncFolder(path: string): Promise<void> {
     await handle.sync();
   } finally {
     await handle.close();
+  }
+}
+
+/** Like `syncFolder`, for a caller that cannot wait for a promise. */
+export function syncFolderNow(path: string): void {
+  const folder = openSync(path, 'r');
+  try {
+    fsyncSync(folder);
+  } finally {
+    closeSync(folder);
   }
 }
 
