@@ -4,6 +4,8 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { KMS } from '@aws-sdk/client-kms';
+import { ApiClient } from '../../src/cli/api-client.ts';
+import * as model from '../../src/core/shapes/lockholm.ts';
 import { HistoryFile } from '../../src/log/history/history-file.ts';
 import { keyInStore } from '../custody/key-in-store.ts';
 import { temporaryFolder } from '../operator/node.ts';
@@ -19,7 +21,9 @@ await requirePrograms('postgres');
 const folder = await temporaryFolder();
 const [postgres, machine] = await Promise.all([startPostgres(), startHsmMachine(join(folder.path, 'hsms'))]);
 // The first node leads, because it starts alone.
-const server = await startNodes(await postgres.createDatabase(), 1, { args: withHsmsAt(machine) });
+const server = await startNodes(await postgres.createDatabase(), 1, {
+  args: [...withHsmsAt(machine), '--hsm-allow-list=127.0.0.1'],
+});
 const [leader, follower] = [server.nodes[0] as TestServer, await server.add()];
 
 const { credentials } = server;
@@ -43,6 +47,25 @@ after(async () => {
 const Plaintext = Buffer.from('attack at dawn');
 const user = userAt(follower);
 let made = { id: '', hsms: [''], KeyId: '' };
+
+test('every node connects to a machine that a tenant adds through one, and forgets it after its removal', async (t) => {
+  const config = join(folder.path, 'config');
+  await writeFile(config, `[default]\nregion = us-east-1\nendpoint_url = ${follower.endpoint}\n`);
+  const env = { AWS_CONFIG_FILE: config, AWS_SHARED_CREDENTIALS_FILE: credentialsFile };
+  const own = await startHsmMachine(join(folder.path, 'own'), '127.0.0.1:0', ['--profile=default'], env);
+  t.after(() => own.stop());
+  const api = new ApiClient({
+    endpoint: new URL(leader.endpoint),
+    region: 'us-east-1',
+    credentials,
+    ca: undefined,
+  });
+  const { MachineId } = await waitFor('the other node', async () =>
+    (await api.call(model, 'ListHsmMachines', {})).Machines.find(({ Connected }) => Connected),
+  );
+  // The next test fails if the follower still places HSMs there.
+  await api.call(model, 'RemoveHsmMachine', { MachineId });
+});
 
 test('a cluster that is made through a follower is active on every node, and serves each key store pool', async () => {
   const { id, hsm } = await user.active();
