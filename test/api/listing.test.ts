@@ -59,3 +59,11 @@ test('a listing ends when its caller is denied between two pages', async (t) => 
   t.mock.method(ownerAuthorizer, 'authorize', () => Promise.reject(accessDenied('an explicit deny')));
   await assert.rejects(next(), { code: 'AccessDeniedException' });
 });
+
+test('a listing outlasts its signature, but not its access key', async (t) => {
+  const { world, next } = await openListing(t);
+  world.clock.ms += 3_600_000;
+  assert.deepEqual(await next(), { Text: 'x' });
+  await world.putAccessKey(accessKeyId, 'Inactive');
+  await assert.rejects(next(), { code: 'UnrecognizedClientException' });
+});

@@ -176,7 +176,7 @@ export class Pipeline {
     if (sender.caller.type !== 'Anonymous') authenticated(call.account);
     void asParty(party, async () => {
       const source = new ExternalSource(request, call, this.#memory, (input) =>
-        this.#nextPage(request, input),
+        this.#nextPage(request, sender, input),
       );
       let reply: Reply;
       let failure: ServiceError | undefined;
@@ -228,10 +228,13 @@ export class Pipeline {
     return answer;
   }
 
-  /** A client decides how long a streamed listing lasts, so each page passes the checks of a new request. */
-  async #nextPage(request: Request, input: Fields): Promise<unknown> {
+  /**
+   * A client decides how long a streamed listing lasts, so each page passes the checks of a new request. Only the age of
+   * the signature is not checked again: that limits replays, and a later page is not one.
+   */
+  async #nextPage(request: Request, { signature }: Authenticated, input: Fields): Promise<unknown> {
     await this.catchUp();
-    const call = this.#callOf(request, await authenticate(request));
+    const call = this.#callOf(request, await authenticate(request, signature?.time));
     call.input = input;
     // The event of the first page stands for all.
     call.admission = 'authorised';
@@ -378,14 +381,12 @@ export class Pipeline {
   }
 }
 
-function authenticate({
-  head,
-  protocol,
-  route,
-  payloadHash,
-}: Request): Authenticated | Promise<Authenticated> {
+function authenticate(
+  { head, protocol, route, payloadHash }: Request,
+  signedAt?: number,
+): Authenticated | Promise<Authenticated> {
   const { authenticator = protocol.authenticator } = route;
-  return authenticator.authenticate(head, route.bound.service.name, payloadHash);
+  return authenticator.authenticate(head, route.bound.service.name, payloadHash, signedAt);
 }
 
 /** Records the other accounts that own the call's targets. Each gets a copy of the event (platform/audit/event.ts). */

@@ -48,7 +48,15 @@ export interface FormAuthenticator {
  * Identifies the sender of a request, or throws or rejects with ServiceError. `service` is the addressed service, as
  * named in a credential scope. `payloadHash` is the hex SHA-256 of the body. For a streamed body it is the declared
  * value, which the reader of the body MUST verify.
+ *
+ * `signedAt` MUST be set only to check a request again that was accepted before. The age of its signature is then judged
+ * at that time, but its credential must still be valid now.
  */
 export interface Authenticator {
-  authenticate(head: HttpHead, service: string, payloadHash: string): Authenticated | Promise<Authenticated>;
+  authenticate(
+    head: HttpHead,
+    service: string,
+    payloadHash: string,
+    signedAt?: number,
+  ): Authenticated | Promise<Authenticated>;
 }

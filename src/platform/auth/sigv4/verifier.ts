@@ -90,7 +90,12 @@ export class SigV4Verifier implements Authenticator, FormAuthenticator {
     this.#keys = new SigningKeys(parts.rows, parts.engine, parts.credentials);
   }
 
-  authenticate(head: HttpHead, service: string, payloadHash: string): Authenticated | Promise<Authenticated> {
+  authenticate(
+    head: HttpHead,
+    service: string,
+    payloadHash: string,
+    signedAt?: number,
+  ): Authenticated | Promise<Authenticated> {
     const now = this.#parts.clock.now();
     const policy = this.#policyOf(service);
     if (policy.presigned && isPresigned(head))
@@ -100,7 +105,7 @@ export class SigV4Verifier implements Authenticator, FormAuthenticator {
     const { terms, signature, seen } = this.#parse(header, time !== undefined);
     if (time === undefined) throw incomplete('the signature has no time');
     const region = this.#checkScope(terms.credential, service, time, policy);
-    checkSkew(time, now);
+    checkSkew(time, signedAt ?? now);
     this.#checkSignedHeaders(head, terms, 'REST-HEADER');
     checkPayloadHash(head, payloadHash);
     const chunks = payloadHash.startsWith(SIGNED_CHUNKS);
