@@ -35,8 +35,14 @@ const slice = (hashes: Buffer, at: number, count = 1): Buffer =>
 
 /** The hash of an empty leaf, which stands for an entry that was gone before the tree was built. */
 const BLANK_LEAF: Buffer = hash('sha256', Buffer.of(0), 'buffer');
-export const blankTile = (level: number): Buffer =>
-  Buffer.alloc(TILE_BYTES, level === 0 ? BLANK_LEAF : rootOf(blankTile(level - 1)));
+
+/** Returns a full tile over blank leaves. All nodes of one height are equal, so each height takes one hash. */
+export function blankTile(level: number): Buffer {
+  let node = BLANK_LEAF;
+  for (let height = 0; height < level * Math.log2(TILE_WIDTH); height++)
+    node = rootOf(Buffer.concat([node, node]));
+  return Buffer.alloc(TILE_BYTES, node);
+}
 
 /** The partial tile of each level, which is all that appending needs. */
 export class TreeEdge implements TreeHead {

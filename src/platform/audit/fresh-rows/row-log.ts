@@ -6,6 +6,8 @@
 import type { Clock } from '../../../core/clock.ts';
 import type { JsonObject } from '../../../core/json.ts';
 import type { Log } from '../../../core/log.ts';
+import { asParty, SERVER } from '../../../core/party.ts';
+import { yieldIfDue } from '../../../core/time-slice.ts';
 import { coalesceRuns } from '../../database/coalesce-runs.ts';
 import { ignoreConflict } from '../../database/conflict.ts';
 import type { CommitResult, RowRef, Store, StoreChange, TableName } from '../../database/contract.ts';
@@ -24,7 +26,7 @@ import {
   splitChange,
 } from './entries.ts';
 import { SavedStates } from './snapshot.ts';
-import { ABSENT, keyOf, StateMap } from './state-map.ts';
+import { ABSENT, type KeyAndState, keyOf, StateMap } from './state-map.ts';
 
 export interface RowLogParts {
   readonly store: Store;
@@ -43,6 +45,7 @@ export type EarlierStates = Map<string, string[]>;
 const SAVE_AFTER = { entries: 50_000, changes: 10_000 };
 
 const VERIFIED_AT_ONCE = 200;
+const ROWS_PER_STEP = 32;
 const FAR_BEHIND = 500;
 
 /** An entry that changes a key or a right. Its index is `from` or later. */
@@ -231,9 +234,11 @@ export class RowLog {
     }
     await verify();
     // A single server of commit 3af76ff0 numbered its changes, because it could append them late or twice.
-    for (const change of changes.sort((a, b) => a.sequence - b.sequence)) this.#apply(change);
+    const rows = changes.sort((a, b) => a.sequence - b.sequence).flatMap((change) => change.rows);
+    const apply = rows.length > 0 ? await this.#prepare(rows) : undefined;
+    apply?.();
     [this.#index, this.#sequence] = [Math.max(next, size), highest];
-    if (changes.length > 0) this.onChange?.(changes.flatMap(({ rows }) => rows.map(asFeedEntry)));
+    if (changes.length > 0) this.onChange?.(rows.map(asFeedEntry));
   }
 
   /** An own commit stays the last decision until it is read, because the entries before it are older. */
@@ -243,13 +248,26 @@ export class RowLog {
     if (this.#lastCommitted?.event === id) this.#lastCommitted = undefined;
   }
 
-  #apply({ rows }: RowsChanged): void {
-    for (const row of rows) {
-      const key = keyOf({ table: row[0], id: row[1] });
-      for (const earlier of this.reads) earlier.getOrInsert(key, []).push(this.states.get(key));
-      this.states.set(key, row[2]);
+  /**
+   * Computes the new states in steps, on a copy. The returned function puts them in force at once, so that no read or
+   * snapshot sees a part of them.
+   */
+  async #prepare(rows: readonly RowEntry[]): Promise<() => void> {
+    const next = this.states.copy();
+    const replaced: KeyAndState[] = [];
+    for (const [table, id, state] of rows) {
+      const key = keyOf({ table, id });
+      replaced.push([key, next.get(key)]);
+      next.set(key, state);
+      // All parties wait for these states, so the work must not queue behind that of the party that began it.
+      if (replaced.length % ROWS_PER_STEP === 0) await asParty(SERVER, yieldIfDue);
     }
-    this.#unsaved += rows.length;
+    return () => {
+      for (const earlier of this.reads)
+        for (const [key, state] of replaced) earlier.getOrInsert(key, []).push(state);
+      this.states.adopt(next);
+      this.#unsaved += rows.length;
+    };
   }
 
   #event(name: string, facts: JsonObject): EncodedEvent {

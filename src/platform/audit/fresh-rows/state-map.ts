@@ -83,10 +83,17 @@ export class StateMap {
   }
 
   /** Returns the present states, which later changes do not affect. That is cheap, because pages never change. */
-  copy(): Pick<StateMap, 'get' | 'keysFrom'> {
+  copy(): StateMap {
     const copy = new StateMap();
     copy.#pages = [...this.#pages];
     return copy;
+  }
+
+  /** Takes over what was set in a copy. This map MUST NOT have changed since, and the copy MUST NOT be used again. */
+  adopt(copy: StateMap): void {
+    [this.#pages, this.#open] = [copy.#pages, copy.#open];
+    if (copy.#changed === undefined) this.#changed = undefined;
+    else for (const key of copy.#changed) this.#noteChanged(key);
   }
 
   get(key: string): string {
@@ -101,6 +108,10 @@ export class StateMap {
     const pages = paginate(changed);
     this.#pages.splice(number, 1, ...pages);
     if (pages[0] !== undefined && pages.length === 1) this.#open = { page: pages[0], rows: changed };
+    this.#noteChanged(key);
+  }
+
+  #noteChanged(key: string): void {
     if ((this.#changed?.add(key).size ?? 0) > MAX_CHANGED) this.#changed = undefined;
   }
 
