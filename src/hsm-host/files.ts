@@ -2,7 +2,17 @@
  * The files of the HSMs of a data folder (docs/formats/hsm-store.md). The host opens them, because an HSM's sandbox can
  * neither open nor sync a file.
  */
-import { closeSync, constants, existsSync, fstatSync, mkdirSync, openSync, rmSync, writeSync } from 'node:fs';
+import {
+  closeSync,
+  constants,
+  existsSync,
+  fstatSync,
+  mkdirSync,
+  openSync,
+  rmSync,
+  statSync,
+  writeSync,
+} from 'node:fs';
 import { dirname, join } from 'node:path';
 import { syncFolder } from '../engine/seal/sync-folder.ts';
 
@@ -30,6 +40,17 @@ const folderOf = (data: string, hsmId: string): string => join(hsmsPath(data), h
 /** Whether the data folder has a store of the HSM. */
 export const hasHsmStore = (data: string, hsmId: string): boolean =>
   ['slot-a', 'slot-b'].some((name) => existsSync(join(folderOf(data, hsmId), name)));
+
+/** Returns the size of the HSM's files in bytes. A file that cannot be reached counts as empty; the HSM reports that. */
+export function hsmFileBytes(data: string, hsmId: string): number {
+  return names.reduce((sum, name) => {
+    try {
+      return sum + statSync(join(folderOf(data, hsmId), name)).size;
+    } catch {
+      return sum;
+    }
+  }, 0);
+}
 
 /** Opens the HSM's files, durably creating any that are missing. The caller closes the descriptors. */
 export function openHsmFiles(data: string, hsmId: string): HsmFiles {

@@ -192,6 +192,11 @@ export class Host {
       marks: this.#marks,
       requestSecret,
       areClientsPaused: () => this.#areClientsPaused,
+      bytesOf: (account) =>
+        this.#hsms
+          .values()
+          .filter((each) => each.request.limit?.account === account)
+          .reduce((sum, each) => sum + each.fileBytes, 0),
       connectBroker: (current) => this.#connectBroker(current),
       changed: (changed) => this.#changed(changed),
       peerLost: (hsmId, otherId) => {

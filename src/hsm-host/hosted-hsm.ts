@@ -12,14 +12,20 @@ import { CHANGE_SPACE, DISK_FULL, HsmError } from '../hsm/protocol/errors.ts';
 import type { FromHsm, ToHsm } from '../hsm/protocol/ipc.ts';
 import { type HsmState, hsmStates } from '../hsm/protocol/values.ts';
 import { addressMatcher } from '../platform/api/http/trusted-proxies.ts';
-import { DiskSpaceMonitor, freeSpace, isReserveLow } from '../platform/files/disk-space.ts';
+import {
+  DiskSpaceMonitor,
+  freeSpace,
+  isReserveLow,
+  SHARE_RATIO,
+  spaceForRows,
+} from '../platform/files/disk-space.ts';
 import { Backoff, defaultBackoff } from '../platform/processes/backoff.ts';
 import { Child } from '../platform/processes/child.ts';
 import { hsmFlags, startSandboxed } from '../platform/processes/sandbox.ts';
 import { makePair } from '../platform/processes/socket-pair.ts';
 import { errorOrigin, type Log } from '../wire/process-log.ts';
 import { ClientPort } from './client-port.ts';
-import { closeAll, type HsmFiles, hasHsmStore, openHsmFiles } from './files.ts';
+import { closeAll, type HsmFiles, hasHsmStore, hsmFileBytes, openHsmFiles } from './files.ts';
 import type { HsmStatus, RunRequest } from './messages.ts';
 import { RemotePeers } from './remote-peers.ts';
 import type { RollbackMarks } from './rollback-marks.ts';
@@ -31,6 +37,8 @@ export interface HostedHsmParts {
   /** Requests the host secret. The answer arrives through `start` or `startFailed`. */
   requestSecret(hsmId: string, family: string): void;
   areClientsPaused(): boolean;
+  /** Returns the size of the files of an account's HSMs on this host. */
+  bytesOf(account: string): number;
   /** The status has changed. */
   changed(hsm: HostedHsm): void;
   peerLost(hsmId: string, otherId: string): void;
@@ -49,6 +57,8 @@ type Description = HostReply<'describe'>;
 /** Supervises one HSM. The constructor opens its port and requests the secret, whose arrival starts the process. */
 export class HostedHsm {
   request: RunRequest;
+  /** The size of its files at the last health check. */
+  fileBytes: number;
   readonly remotePeers = new RemotePeers(this, () => this.#parts.changed(this));
   readonly #parts: HostedHsmParts;
   readonly #port: ClientPort;
@@ -68,6 +78,7 @@ export class HostedHsm {
   constructor(request: RunRequest, parts: HostedHsmParts) {
     this.request = request;
     this.#parts = parts;
+    this.fileBytes = hsmFileBytes(parts.data, request.hsmId);
     this.#port = new ClientPort({
       address: request.address,
       port: request.port,
@@ -125,6 +136,7 @@ export class HostedHsm {
       activated: known?.activated ?? false,
       deviceProblem: known?.deviceProblem ?? '',
       audit: known?.audit,
+      fileBytes: this.fileBytes,
       unreached: [...this.remotePeers.unreached],
     };
   }
@@ -207,11 +219,22 @@ export class HostedHsm {
   checkHealth(): void {
     // An HSM that is starting is refreshed once it has started.
     if (this.#link === undefined) return;
-    const isLow = isReserveLow(freeSpace(this.#parts.data));
+    this.fileBytes = hsmFileBytes(this.#parts.data, this.id);
+    const isLow = this.#isOutOfSpace();
     Promise.all([this.#link.call('setDiskLow', { isLow }), this.refresh()]).catch((error: unknown) => {
       this.#parts.log('hsm-silent', { hsm: this.id, ...errorOrigin(error) });
       this.#child?.kill();
     });
+  }
+
+  /** Whether more growth would take the reserve, or the space of other accounts (docs/decisions/ledger.md). */
+  #isOutOfSpace(): boolean {
+    const { limit } = this.request;
+    const free = freeSpace(this.#parts.data);
+    if (isReserveLow(free) || limit?.isReached) return true;
+    return (
+      limit?.isShare === true && this.#parts.bytesOf(limit.account) > SHARE_RATIO * spaceForRows(free, 0)
+    );
   }
 
   /** Clears the last reported failure, if the HSM is running. */

@@ -64,6 +64,7 @@ const backup = { backupId: id('backup') } as const;
  * - `problem`: a failure on the host's side, as a message for the tenant; empty if there is none.
  * - `saved`: the value of `changes` at its last backup.
  * - `unreached`: the HSMs on other hosts to which the last attempt to connect failed.
+ * - `fileBytes`: the size of its files at the last health check.
  */
 const status = {
   ...hsm,
@@ -88,6 +89,7 @@ const status = {
   deviceProblem: text,
   unreached: list(text),
   audit: optional(auditHead),
+  fileBytes: u64,
 } as const;
 const statusOf = struct(status);
 export type HsmStatus = FieldType<typeof statusOf>;
@@ -111,6 +113,8 @@ export const toHost = {
    * - `backupId`, for `restore` only: the backup to restore, which must have `clusterCertificate`.
    * - `device`: the device that holds the cluster's keys, and the cluster's account. `settings` is the JSON of its
    *   entry in the server's setting `devices`. A host on another machine ignores that, and has its own setting.
+   * - `limit`: present if the account has a storage limit. The HSM's files grow only by a daily allowance while that
+   *   `isReached`. With `isShare`, so do they while the account's HSMs exceed the default share of this host's disk.
    */
   run: define(
     1,
@@ -130,6 +134,7 @@ export const toHost = {
       backupId: id('backup', true),
       clusterCertificate: text,
       device: optional(struct({ name: text, account: text, settings: optional(text) })),
+      limit: optional(struct({ account: text, isReached: flag, isShare: flag })),
     }),
     empty,
   ),

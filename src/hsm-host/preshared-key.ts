@@ -21,7 +21,7 @@ export interface HostKind {
   readonly version: number;
 }
 
-export const HSM_HOST: HostKind = { command: 'hsm-host', noun: 'HSM', version: 2 };
+export const HSM_HOST: HostKind = { command: 'hsm-host', noun: 'HSM', version: 3 };
 
 /** Derives a server's PSK identity from a name that all of its nodes share. An HSM host accepts only one identity. */
 export const serverIdentity = (name: string): string =>

@@ -7,7 +7,8 @@ import type { LinkErrors } from '../wire/link.ts';
  * - `exists`: the id is in use with other parameters.
  * - `state`: the image is frozen, is not frozen or is attached, or the attachment has ended.
  * - `refused`: a size, index or key does not fit the image.
- * - `full`: the disk is full, or the account has reached its share of it. Nothing is damaged.
+ * - `full`: the disk is full. Nothing is damaged.
+ * - `over-share`: the account has reached its share of the disk. The message is for the tenant.
  * - `internal`: a file is damaged, or the host cannot listen. The message is for the operator.
  * - `unavailable`: there was no reply, so the request may or may not have been carried out.
  */
@@ -17,6 +18,7 @@ export type VolumeErrorCode =
   | 'state'
   | 'refused'
   | 'full'
+  | 'over-share'
   | 'internal'
   | 'unavailable';
 
@@ -24,10 +26,7 @@ export class VolumeError extends CodedError<VolumeErrorCode> {
   override readonly name = 'VolumeError';
 }
 
-/** The message of `full` for an account at its share. Tenants may see it. */
-export const OVER_SHARE = "The blocks would exceed the account's default storage limit.";
-
-/** The numbers are those of the HSMs' errors of the same name (docs/formats/hsm-protocol.md). */
+/** The numbers below 128 are those of the HSMs' errors of the same name (docs/formats/hsm-protocol.md). */
 export const volumeErrors: LinkErrors<VolumeErrorCode> = {
   type: VolumeError,
   codes: new Map([
@@ -37,6 +36,7 @@ export const volumeErrors: LinkErrors<VolumeErrorCode> = {
     [13, 'refused'],
     [15, 'full'],
     [17, 'internal'],
+    [128, 'over-share'],
   ]),
   failed: 'the volume host failed',
 };

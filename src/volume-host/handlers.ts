@@ -75,8 +75,9 @@ export function imageHandlers(store: VolumeStore, order: WriteOrder): ImageHandl
         if (order.admit(id, index, sequence ?? 1))
           writeBlock(image, index, data, cipherOf(image.header, key));
       }),
-    writeStored: ({ id, index, data }) =>
+    writeStored: ({ id, index, data, writer }) =>
       change(id, (image) => {
+        image.writer = store.writers.update(writer);
         if (data.length === 0) image.zero(index * BLOCK_SIZE, BLOCK_SIZE, asStored, 'free');
         else writeBlock(image, index, data, asStored);
       }),

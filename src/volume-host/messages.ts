@@ -36,7 +36,7 @@ const key = optional(bytes);
 const next = optional(u32);
 /**
  * The account that pays for an image's map and new blocks. If the default share applies to it, `otherBytes` is what else it
- * holds on the host's disk. Blocks without a writer, such as a restore's, are neither counted nor limited.
+ * holds on the host's disk. Without a writer nothing is limited, and only a capture's map is charged, like its source's.
  */
 const writer = struct({ account: id, otherBytes: optional(u64) });
 export type Writer = FieldType<typeof writer>;
@@ -98,7 +98,7 @@ export const toVolumeHost = {
   /** Returns a block as it is stored, for backups. */
   readStored: define(12, struct({ id, index: u32 }), struct({ data: bytes })),
   /** Writes a result of `readStored` to the same index of an image with the same key. Empty `data` unmaps the block. */
-  writeStored: define(13, struct({ id, index: u32, data: bytes }), empty),
+  writeStored: define(13, struct({ id, index: u32, data: bytes, writer: optional(writer) }), empty),
   /** Copies the next few blocks of a frozen image that the target does not have yet. Their keys may differ. */
   copyBlocks: define(
     14,

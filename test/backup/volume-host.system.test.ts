@@ -10,7 +10,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { folderRepository, initRepository } from '../../src/backup/repository/folder.ts';
 import { verifyRepository } from '../../src/backup/verify.ts';
-import { callUnchecked } from '../../src/cli/operator-client.ts';
+import { callOperator, callUnchecked } from '../../src/cli/operator-client.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
 import { anyCaller, element, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
@@ -155,6 +155,14 @@ test('after the loss of database and host, a restore has the same bytes, and fai
   assert.equal(await stateOf(uncaptured), 'error');
   using client = await NbdClient.open(await attach(volume), volume);
   assert.deepEqual(await client.read(0, SECOND.length), SECOND);
+});
+
+test('after the restore, the ledger equals a recount, and each block is charged once', async () => {
+  assert.deepEqual(await operator('RecountStorage'), { Corrected: 0 });
+  const charged = async () =>
+    (await callOperator(server.data, 'GetStorageUsage', {})).Accounts[0]?.BlockBytes ?? 0;
+  await until(async () => (await charged()) > 0);
+  assert.equal(Math.floor((await charged()) / (512 * 1024)), 2 + BLOCKS);
 });
 
 test('a hand-over pauses all nodes and the host, and the volumes move back into a folder with every write', async () => {

@@ -4,9 +4,13 @@ import { mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
+import { MIB } from '../../src/core/lru-cache.ts';
+import { HostLink } from '../../src/hsm/client/host-link.ts';
+import { EntrySums, entriesOf } from '../../src/platform/database/charges.ts';
 import { jobTable } from '../../src/platform/jobs/job-record.ts';
-import { type BackupRecord, hsmBackupTable } from '../../src/services/cloudhsm/backup.ts';
-import { activeCluster, startCloudHsm, type TestCloudHsm } from '../support/cloudhsm-parts.ts';
+import { type BackupRecord, hsmBackupTable, putBackup } from '../../src/services/cloudhsm/backup.ts';
+import { waitFor } from '../support/cloudhsm.ts';
+import { activeCluster, PLACE, startCloudHsm, type TestCloudHsm } from '../support/cloudhsm-parts.ts';
 import { type CustomerCa, makeCustomerCa } from '../support/customer-ca.ts';
 import { fileNeedsOneServer } from '../support/one-server.ts';
 
@@ -117,6 +121,36 @@ test('an expiry that was interrupted is completed, and backups of the server no 
   }
   await passDays(1);
   assert.ok((await backups('DELETED')).includes(BackupId));
+});
+
+test('at the storage limit, the HSM is rationed, and a backup of 3 MiB is made every third day', async (t) => {
+  const { ledger, host, rows } = hsm.parts;
+  const [{ ClusterId, Hsms }] = (await hsm.call('DescribeClusters')).Clusters;
+  assert.ok((host.status(Hsms[0].HsmId)?.fileBytes ?? 0) > 0);
+  const newest = async () => (await hsm.parts.backups.newestReady(PLACE, ClusterId)) ?? assert.fail();
+  const large = await newest();
+  await rows.commit(
+    putBackup(large, { content: { ...(large.value.content ?? assert.fail()), size: 3 * MIB } }),
+  );
+  const toHsm = t.mock.method(HostLink.prototype, 'call');
+  t.mock.method(ledger, 'storageLimit', async () => ({ bytes: MIB, isReached: true }));
+  hsm.parts.reconcile(`${PLACE.account}/${PLACE.region}/${ClusterId}`);
+  await waitFor('the ration', async () =>
+    toHsm.mock.calls.find((call) => JSON.stringify(call.arguments) === '["setDiskLow",{"isLow":true}]'),
+  );
+  await passDays(2);
+  assert.equal((await newest()).id, large.id);
+  await passDays(2);
+  assert.notEqual((await newest()).id, large.id);
+});
+
+test('a copy of a backup is charged before its file is made', async (t) => {
+  const [BackupId = ''] = await backups('READY');
+  const { size } = (await hsm.parts.backups.get(PLACE, BackupId))?.value.content ?? assert.fail();
+  const commit = t.mock.method(hsm.parts.rows, 'commit');
+  await hsm.call('CopyBackupToRegion', { BackupId, DestinationRegion: 'eu-west-1' });
+  const { entries } = new EntrySums(commit.mock.calls.flatMap((call) => entriesOf(call.arguments[0])));
+  assert.equal(entries.find(({ table }) => table === hsmBackupTable.name)?.contentBytes, size);
 });
 
 test('a clock that jumps ahead destroys nothing', async () => {

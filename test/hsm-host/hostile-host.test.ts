@@ -27,6 +27,7 @@ test('the status of unknown HSMs is ignored', async () => {
     activated: false,
     deviceProblem: '',
     unreached: [],
+    fileBytes: 0,
   };
   for (const hsmId of ['hsm-aaaaaaaaaaa', 'hsm-bbbbbbbbbbb']) {
     await host.call('status', { ...said, ...also, ...more, hsmId });

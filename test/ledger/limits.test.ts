@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import type { AtLimit } from '../../src/core/call.ts';
-import { currentParty } from '../../src/core/party.ts';
+import { asParty, currentParty } from '../../src/core/party.ts';
 import { Ledger } from '../../src/platform/api/ledger.ts';
 import { RowSpace } from '../../src/platform/database/row-space.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
@@ -83,6 +83,15 @@ test('a limit is exact under concurrent calls, counts uploads, and is freed by a
     assert.match(await add(A, { contentBytes: MIB }), /storage limit of 4718592 bytes/);
   }
   assert.equal(await add(A, { contentBytes: MIB }), 'ok');
+});
+
+test('a refusal gives the usage to the account, but not to others who write to its bucket', async (t) => {
+  const { add, ledger } = await openLedger(t, { [A]: { storageLimit: MIB } });
+  assert.deepEqual(await ledger.storageLimit(A), { bytes: MIB, isReached: false });
+  await add(A, { contentBytes: 2_000_000 }, 'allowed');
+  assert.deepEqual(await ledger.storageLimit(A), { bytes: MIB, isReached: true });
+  assert.match(await asParty(A, () => add(A, {})), /of 1048576 bytes\. It holds 2000\d{3} bytes/);
+  assert.match(await asParty(B, () => add(A, {})), /of 1048576 bytes\. Delete/);
 });
 
 test('a commit that arrives during a reading is not counted twice, and needs no reading of its own', async (t) => {
@@ -197,7 +206,7 @@ test('a block is charged to its writer until no image has it, also in a shared p
   assert.deepEqual(await countBlocks(), [3, 7]);
 
   const [{ volumeHost }, writer] = [parts, await writerOf(parts, B)];
-  const overShare = { code: 'full', message: /default storage limit/ };
+  const overShare = { code: 'over-share', message: /default storage limit\. It holds \d+ bytes/ };
   await volumeHost.call('create', { id: 'c', pool: 'c', size: 64 * MIB, encrypted: false });
   await assert.rejects(
     volumeHost.call('copyBlocks', { source: 'snapshot', target: 'c', from: 0, writer }),
@@ -228,9 +237,38 @@ test('maps are charged even after a trim, and only a clone without a writer may 
     parts.volumeHost.call('clone', { ...clone, id: 'second', writer }),
     /default storage limit/,
   );
-  await parts.volumeHost.call('clone', { ...clone, id: 'capture' });
+  // A backup's capture is charged, but the clone for a legal order is not.
+  for (const id of ['backup-a', 'read-a']) await parts.volumeHost.call('clone', { ...clone, id });
   await restart();
-  assert.equal(await charged(), 2 * MAP);
+  assert.equal(await charged(), 3 * MAP);
   await parts.volumeHost.call('remove', { id: 'first' });
-  assert.equal(await charged(), MAP);
+  assert.equal(await charged(), 2 * MAP);
+});
+
+test("an account's maps leave space for the copies that backups make of them", async (t) => {
+  const { parts } = await openVolumes(t, (await openLedger(t, { [A]: {}, [B]: {} })).ledger);
+  const clone = { source: 'a', frozen: true, writer: await writerOf(parts, A) };
+  // A hundredth of the free space is 20 empty maps.
+  for (let i = 0; i < 20; i++) await parts.volumeHost.call('clone', { ...clone, id: `snap-${i}` });
+  await assert.rejects(parts.volumeHost.call('clone', { ...clone, id: 'last' }), { code: 'over-share' });
+  await parts.volumeHost.call('remove', { id: 'snap-0' });
+  await parts.volumeHost.call('clone', { ...clone, id: 'last' });
+});
+
+test('beyond its share, an account overwrites what backups keep, but not what its snapshots keep', async (t) => {
+  const { ledger } = await openLedger(t, { [A]: {}, [B]: {} });
+  const { parts, attach, restart } = await openVolumes(t, ledger);
+  const freeze = (id: string) => parts.volumeHost.call('clone', { id, source: 'a', frozen: true });
+  using first = await attach('a', A);
+  assert.equal(await fill(first, 9), ENOSPC);
+  for (const id of ['backup-a', 'read-a']) await freeze(id);
+  assert.deepEqual([await fill(first, 8), await fill(first, 9)], [0, ENOSPC]);
+
+  for (const id of ['backup-b', 'snap-a']) await freeze(id);
+  assert.equal(await fill(first, 1), ENOSPC);
+  await restart();
+  using second = await attach('a', A);
+  assert.equal(await fill(second, 1), ENOSPC);
+  await parts.volumeHost.call('remove', { id: 'snap-a' });
+  assert.equal(await fill(second, 8), 0);
 });

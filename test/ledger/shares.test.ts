@@ -22,11 +22,15 @@ test("one account's uploads to a bucket leave a quarter of the parts to others",
   for (const part of parts) (await part)();
 });
 
-test("the growth of an HSM's audit log is charged to its account", async () => {
+test("the growth of an HSM's files is charged to its account", async () => {
   const account = '111122223333';
   const hsms = [{ id: 'hsm-a', state: 'ACTIVE', logBytes: MIB }];
   const cluster = { id: 'row', value: { account, region: 'us-east-1', id: 'cluster-a', hsms } };
-  const status = { identity: Buffer.alloc(1), audit: { sequence: 10_000, hash: 'a'.repeat(64) } };
+  const status = {
+    identity: Buffer.alloc(1),
+    fileBytes: 3.5 * MIB,
+    audit: { sequence: 1, hash: 'a'.repeat(64) },
+  };
   const changes: RowsChange[] = [];
   const parts = {
     host: { state: () => 'active', status: () => status },

@@ -90,6 +90,7 @@ export async function startCloudHsm(): Promise<TestCloudHsm> {
   const { cloudHsm, reconciler } = bindCloudHsm({
     ...common,
     events: serviceEvents('cloudhsm.amazonaws.com', common),
+    ledger: { storageLimit: async () => ({ bytes: Number.POSITIVE_INFINITY, isReached: false }) },
     host: hosts,
     authorizer: ownerAuthorizer,
     settings,

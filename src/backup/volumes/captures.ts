@@ -13,6 +13,7 @@ import { joinChanges } from '../../platform/database/table.ts';
 import { backedUpPoolTable, type Disk, findDisk, listDisks } from '../../services/ec2/index.ts';
 import type { VolumeClient } from '../../volume-host/client.ts';
 import { VolumeError } from '../../volume-host/errors.ts';
+import { CAPTURE_PREFIX } from '../../volume-host/layout.ts';
 import { manifestIds } from '../../volume-host/manifests.ts';
 import { MAX_PAGE } from '../../volume-host/messages.ts';
 import {
@@ -275,7 +276,7 @@ export class Captures {
       if (page.ids.length < MAX_PAGE) break;
     }
     // A capture that is not unfinished now has its row by the time that the rows are read.
-    const finished = ids.filter((id) => id.startsWith('backup-') && !this.#unfinished.has(id));
+    const finished = ids.filter((id) => id.startsWith(CAPTURE_PREFIX) && !this.#unfinished.has(id));
     const kept = new Set((await listCaptures(rows)).map(({ id }) => id));
     return finished.filter((id) => !kept.has(id));
   }
@@ -307,7 +308,7 @@ export class Captures {
     commit: (capture: Capture, manifest: Manifest) => Promise<void>,
   ): Promise<Capture> {
     const { host, clock, signal } = this.#parts;
-    const id = `backup-${randomUUID()}`;
+    const id = CAPTURE_PREFIX + randomUUID();
     this.#unfinished.add(id);
     try {
       // The manifest comes first, so that `drop` finds the image after a crash.

@@ -15,6 +15,7 @@ import {
 } from '../../services/ec2/index.ts';
 import type { VolumeClient } from '../../volume-host/client.ts';
 import type { VolumeError } from '../../volume-host/errors.ts';
+import type { Writer } from '../../volume-host/messages.ts';
 import { ignoreDamage } from '../errors.ts';
 import { readCopy } from '../repository/copies.ts';
 import type { Repository } from '../repository/repository.ts';
@@ -62,9 +63,10 @@ export async function restoreVolumes(
   if (disks.length === 0) return { volumeTimes, losses, images };
   const { openLocalVolumes } = await import('../../volume-host/local.ts');
   await using local = await openLocalVolumes(target);
-  const ids = new Set(disks.map(({ id }) => id));
-  const wanted = (await listCaptures(rows)).filter(({ disk }) => ids.has(disk));
-  const loaded = await Array.fromAsync(loadCaptures(repository, local.client, wanted));
+  // These writers are charged, but have no share that could stop the restore.
+  const writers = new Map(disks.map(({ id, account }) => [id, { account }]));
+  const wanted = (await listCaptures(rows)).filter(({ disk }) => writers.has(disk));
+  const loaded = await Array.fromAsync(loadCaptures(repository, local.client, wanted, writers));
   const byDisk = Map.groupBy(loaded, ({ disk }) => disk);
   const saved = new Map(wanted.filter(isDifferential).map(({ disk, time }) => [disk, time]));
   for (const disk of disks) {
@@ -79,6 +81,7 @@ export async function restoreVolumes(
       source: best.id,
       frozen: kind === 'snapshot',
       size: Math.max(size, best.size),
+      writer: writers.get(id),
     });
     images.push(id);
     if (kind === 'volume') volumeTimes[id] = best.time;
@@ -109,6 +112,7 @@ async function* loadCaptures(
   repository: Repository,
   host: VolumeClient,
   captures: readonly Capture[],
+  writers: ReadonlyMap<string, Writer>,
 ): AsyncGenerator<Loaded> {
   const differences = Map.groupBy(captures, ({ base }) => base);
   for (const related of Map.groupBy(differences.get(undefined) ?? [], ({ pool }) => pool).values()) {
@@ -118,13 +122,20 @@ async function* loadCaptures(
       const manifest = await Manifest.readFromRepository(repository, capture);
       if (manifest === undefined) continue;
       const blocks = before ? changesBetween(before.manifest, manifest) : manifest;
-      const missing = await loadImage(repository, host, { capture, manifest, source: before?.id, blocks });
+      const writer = writers.get(capture.disk);
+      const missing = await loadImage(repository, host, {
+        capture,
+        manifest,
+        source: before?.id,
+        blocks,
+        writer,
+      });
       if (missing === 0) before = { id: capture.id, manifest };
       yield { ...capture, missing };
       for (const later of differences.get(capture.id) ?? []) {
         const changes = await Manifest.readFromRepository(repository, later);
         if (changes === undefined) continue;
-        const image = { capture: later, manifest: changes, source: capture.id, blocks: changes };
+        const image = { capture: later, manifest: changes, source: capture.id, blocks: changes, writer };
         yield { ...later, missing: missing + (await loadImage(repository, host, image)) };
       }
     }
@@ -142,19 +153,22 @@ interface ImageToLoad {
   /** The id of the image to start from, and the blocks that differ from it. */
   readonly source: string | undefined;
   readonly blocks: Iterable<ManifestEntry>;
+  readonly writer: Writer | undefined;
 }
 
 /** Returns the number of blocks that the repository lacks. */
 async function loadImage(repository: Repository, host: VolumeClient, image: ImageToLoad): Promise<number> {
-  const { capture, manifest, source, blocks } = image;
+  const { capture, manifest, source, blocks, writer } = image;
   const { id, size } = capture;
   await manifest.writeToHost(host, id);
-  await (source ? host.call('clone', { id, source, frozen: false, size }) : host.call('create', capture));
+  await (source
+    ? host.call('clone', { id, source, frozen: false, size, writer })
+    : host.call('create', capture));
   let missing = 0;
   for (const [index, sha256] of blocks) {
     const block = sha256 === UNMAPPED ? NO_BLOCK : await readBlock(repository, capture, sha256);
     if (block === undefined) missing += 1;
-    await host.call('writeStored', { id, index, data: block ?? NO_BLOCK });
+    await host.call('writeStored', { id, index, data: block ?? NO_BLOCK, writer });
   }
   await host.call('freeze', { id });
   return missing;

@@ -13,7 +13,7 @@ import {
   type Opcode,
   readAuditLine,
 } from '../protocol/audit.ts';
-import { diskFull, HsmError } from '../protocol/errors.ts';
+import { DISK_FULL, HsmError } from '../protocol/errors.ts';
 import { StoreFile } from './file.ts';
 import type { AuditHead } from './store.ts';
 
@@ -25,7 +25,7 @@ const MAX_LINES = 500;
 const MAX_READ = 512 * 1024;
 /** The offset of every 64th line is kept in memory as a sparse index. */
 const STEP = 64;
-/** The bytes that an HSM may add to its files on a disk that is nearly full: 1 MiB a day. */
+/** The bytes that an HSM may add to its files on a disk that is nearly full, or at its account's limit: 1 MiB a day. */
 const RATION = { burst: 2 ** 20, perSecond: 2 ** 20 / 86_400 };
 /** The most of the ration that one growth of the keys' file takes, so that users can still log in after a rewrite. */
 const MAX_GROWTH = RATION.burst / 4;
@@ -36,6 +36,9 @@ const REWRITING: readonly Opcode[] = [
   'RENEW_CERTIFICATE',
   'SET_MODE',
 ];
+
+const rationSpent = (): HsmError =>
+  new HsmError('full', `${DISK_FULL}, or the account is at its storage limit: free some space`);
 
 /** Appends and reads entries, which are numbered from 1. All I/O is synchronous. */
 export class AuditLog {
@@ -148,13 +151,13 @@ export class AuditLog {
   #spendRation(opcode: Opcode, bytes: number): void {
     if (this.#rationed === undefined) return;
     const now = performance.now();
-    if (this.#ration.waitMs(now) > 0) throw diskFull();
+    if (this.#ration.waitMs(now) > 0) throw rationSpent();
     const { keys, counted } = this.#rationed;
     this.#rationed.counted = keys.size;
     const growth = Math.max(0, keys.size - counted);
     this.#ration.spend(bytes + Math.min(growth, MAX_GROWTH), now);
     this.#rewrites.spend(growth, now);
-    if (REWRITING.includes(opcode) && this.#rewrites.waitMs(now) > 0) throw diskFull();
+    if (REWRITING.includes(opcode) && this.#rewrites.waitMs(now) > 0) throw rationSpent();
   }
 
   #replay(line: Buffer): void {

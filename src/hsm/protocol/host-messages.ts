@@ -106,7 +106,7 @@ export const toHsm = {
   exportsRecorded: define(15, struct({ ids: list(text) }), empty),
   /** Makes an HSM that is `behind` active if it has these changes, which are as in `start`. */
   recheckOthers: define(20, struct({ others }), empty),
-  /** While the disk is low, the audit log may grow only by a daily allowance. Every change has an entry, so that bounds all files. */
+  /** While the disk or the account is out of space, the audit log may grow only by a daily allowance. That bounds all files. */
   setDiskLow: define(21, struct({ isLow: flag }), empty),
   /** While clients are paused, the HSM has no connection with one, so it acknowledges no change. */
   pauseClients: define(22, struct({ isPaused: flag }), empty),

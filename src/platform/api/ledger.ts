@@ -13,6 +13,7 @@ import type { AtLimit } from '../../core/call.ts';
 import { DAY_MS } from '../../core/clock.ts';
 import { MIB } from '../../core/lru-cache.ts';
 import type { MaybePromise } from '../../core/maybe-promise.ts';
+import { currentParty } from '../../core/party.ts';
 import { TaskQueue } from '../../core/task-queue.ts';
 import { TokenBucket } from '../../core/token-bucket.ts';
 import { type Account, accountTable } from '../auth/accounts.ts';
@@ -152,13 +153,26 @@ export class Ledger {
 
   /** Returns the bytes that rows and content take of an account's default share, or undefined if that does not apply. */
   async heldOfShare(account: string): Promise<number | undefined> {
+    const standing = await this.#recentStanding(account);
+    // The sums have no MAC, and can be negative after an edit from outside.
+    return limitsOf(standing).bytes === 'share' ? Math.max(0, heldWithoutBlocks(standing)) : undefined;
+  }
+
+  /** Returns an account's storage limit, and whether it is reached. It is for files that grow without a commit. */
+  async storageLimit(
+    account: string,
+  ): Promise<{ readonly bytes: Limits['bytes']; readonly isReached: boolean }> {
+    const standing = await this.#recentStanding(account);
+    const isReached = refusalOf(standing, { ...noAmounts(), contentBytes: 1 }, 0)?.[0] === 'limit';
+    return { bytes: limitsOf(standing).bytes, isReached };
+  }
+
+  async #recentStanding(account: string): Promise<Standing> {
     const tally = this.#tallyOf(account);
     if (isExpired(tally))
       await this.#queue.run(() => (isExpired(tally) ? this.#read(tally) : undefined), account);
     else this.#refreshIfDue(tally);
-    const standing = this.#standingOf(tally, (await this.#parts.rows.get(accountTable, account))?.value);
-    // The sums have no MAC, and can be negative after an edit from outside.
-    return limitsOf(standing).bytes === 'share' ? Math.max(0, heldWithoutBlocks(standing)) : undefined;
+    return this.#standingOf(tally, (await this.#parts.rows.get(accountTable, account))?.value);
   }
 
   /** A call changes the resources of one account, so the first entry names the payer. */
@@ -170,7 +184,8 @@ export class Ledger {
   #admit<T>(tally: Tally, growth: Amounts, needed: number, take: () => T, overdraw?: () => boolean) {
     const { rows } = this.#parts;
     const arrived = performance.now();
-    const refusal = (row: Account | undefined) => refusalOf(this.#standingOf(tally, row), growth, needed);
+    const refusal = (row: Account | undefined, isOwnCall = false) =>
+      refusalOf(this.#standingOf(tally, row), growth, needed, isOwnCall);
     const fitsTally = (): boolean => {
       const cached = rows.peek(accountTable, tally.account)?.value;
       const isKnown = !isExpired(tally) && tally.hasRow === (cached !== undefined);
@@ -180,10 +195,11 @@ export class Ledger {
     };
     // A commit that begins during a reading can be counted twice, so none may overtake a call that could be refused.
     if (tally.waiting === 0 && fitsTally()) return take();
+    const isOwnCall = currentParty() === tally.account;
     const decide = async () => {
       if (!fitsTally()) {
         if (tally.readAt < arrived) await this.#read(tally);
-        const refused = refusal((await rows.get(accountTable, tally.account))?.value);
+        const refused = refusal((await rows.get(accountTable, tally.account))?.value, isOwnCall);
         if (refused !== undefined && overdraw?.() !== true) throw new QuotaError(...refused);
       }
       // The queue must not wait for the commit that `take` begins.

@@ -48,18 +48,29 @@ export const heldWithoutBlocks = ({ used, reserved, hasContentOnDisk }: Standing
 
 const ADVICE = 'Delete unused resources, or ask the operator to raise the limit.';
 
-/** Returns why an account may not grow, or undefined if it may. `needed` is the room that the change's rows need. */
+/**
+ * Returns why an account may not grow, or undefined if it may. `needed` is the room that the change's rows need. The
+ * message gives the usage only if `isOwnCall`, because other accounts and anonymous clients can write to a bucket too.
+ */
 export function refusalOf(
   standing: Standing,
   growth: Amounts,
   needed: number,
+  isOwnCall = false,
 ): readonly [code: QuotaError['code'], message: string] | undefined {
   const { used, reserved, room, hasContentOnDisk } = standing;
   const { bytes, processes } = limitsOf(standing);
+  const advice = (held: number, unit: string) => (isOwnCall ? `It holds ${held} ${unit}. ${ADVICE}` : ADVICE);
   if (growth.processes > 0 && used.processes + growth.processes > processes)
-    return ['limit', `The account has reached its limit of ${processes} HSMs in all Regions. ${ADVICE}`];
+    return [
+      'limit',
+      `The account has reached its limit of ${processes} HSMs in all Regions. ${advice(used.processes, 'HSMs')}`,
+    ];
   if (bytes !== 'share' && bytesOf(growth) > 0 && bytesOf(used) + reserved + bytesOf(growth) > bytes)
-    return ['limit', `The request would exceed the account's storage limit of ${bytes} bytes. ${ADVICE}`];
+    return [
+      'limit',
+      `The request would exceed the account's storage limit of ${bytes} bytes. ${advice(bytesOf(used) + reserved, 'bytes')}`,
+    ];
   if (needed > room)
     return [
       'full',
@@ -74,7 +85,7 @@ export function refusalOf(
   if (more > 0 && more <= room && held + more > SHARE_RATIO * (room - more))
     return [
       'limit',
-      `The request would exceed the account's default storage limit, ${SHARE_RATIO} times the server's free space. ${ADVICE}`,
+      `The request would exceed the account's default storage limit, ${SHARE_RATIO} times the server's free space. ${advice(held, 'bytes')}`,
     ];
   return undefined;
 }

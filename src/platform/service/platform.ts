@@ -28,7 +28,10 @@ import type { ResourceType } from './resource.ts';
 export interface SharedPlatform {
   readonly rows: Rows;
   /** `call.commit` applies the limits of accounts. Use this for anything else that a tenant can add. */
-  readonly ledger: Pick<Ledger, 'commit' | 'reserve' | 'describe' | 'heldOfShare' | 'blocks'>;
+  readonly ledger: Pick<
+    Ledger,
+    'commit' | 'reserve' | 'describe' | 'heldOfShare' | 'storageLimit' | 'blocks'
+  >;
   readonly feed: ChangeFeed;
   /** Undefined if the database has only one server. */
   readonly peers?: Peers | undefined;

@@ -31,6 +31,8 @@ export interface BackupSource {
   readonly backupId: string;
   /** When the copy was requested, in milliseconds since the epoch. */
   readonly copied: number;
+  /** The size of its file in bytes, so that the copy is charged, and can be refused, before it is made. */
+  readonly size?: number;
 }
 
 export interface BackupPolicy {
@@ -91,9 +93,9 @@ export const hsmBackupTable = defineTable<BackupRecord>({
         : [{ path: `${HSM_BACKUPS_FOLDER}/${id}`, range: 'whole', isList: false, sha256: content.sha256 }],
   },
   charges: {
-    of: ({ value: { account, state, content } }) => ({
+    of: ({ value: { account, state, content, source } }) => ({
       account,
-      contentBytes: state === 'DELETED' ? 0 : (content?.size ?? 0),
+      contentBytes: state === 'DELETED' ? 0 : (content?.size ?? source?.size ?? 0),
     }),
   },
 });

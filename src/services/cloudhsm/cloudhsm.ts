@@ -6,6 +6,7 @@ import type { Region } from '../../core/ids.ts';
 import type * as model from '../../core/shapes/cloudhsmv2.ts';
 import type { Device } from '../../hsm-host/devices.ts';
 import type { HsmHosts } from '../../hsm-host/hosts.ts';
+import type { Ledger } from '../../platform/api/ledger.ts';
 import type { Authorizer } from '../../platform/auth/authorizer.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
 import { operationsOf } from '../../platform/service/operation.ts';
@@ -24,6 +25,7 @@ export interface HsmNetwork {
 
 export interface CloudHsm {
   readonly rows: Rows;
+  readonly ledger: Pick<Ledger, 'storageLimit'>;
   readonly clusters: Clusters;
   readonly backups: Backups;
   readonly host: HsmHosts;

@@ -46,7 +46,7 @@ export interface HsmRecord {
   readonly tampering?: Tampering | null;
   /** The backup that is made before the HSM is erased. */
   readonly lastBackup?: string;
-  /** An estimate of the size of its audit log, for the ledger. It is absent while the log is small. */
+  /** The size of its logs of keys and of audit entries, for the ledger. It is absent while they are small. */
   readonly logBytes?: number;
   /** Set on the last HSM before its removal, once all of the cluster's exports are recorded. */
   readonly heard?: boolean;

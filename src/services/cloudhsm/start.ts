@@ -24,6 +24,7 @@ export interface CloudHsmParts {
   readonly clock: Clock;
   readonly events: EventsOf<ClusterEventName>;
   readonly rows: Rows;
+  readonly ledger: CloudHsm['ledger'];
   readonly host: HsmHosts;
   readonly settings: Pick<ServiceSettings, 'hsmNetwork' | 'hsmPort' | 'regions'>;
   readonly authorizer: CloudHsm['authorizer'];
@@ -34,6 +35,7 @@ export interface CloudHsmParts {
 /** Creates the dependencies of CloudHSM operations, the cluster directory and the reconciler. It starts no HSM. */
 export function bindCloudHsm({
   rows,
+  ledger,
   host,
   settings,
   log,
@@ -44,6 +46,7 @@ export function bindCloudHsm({
 }: CloudHsmParts) {
   const cloudHsm: CloudHsm = {
     rows,
+    ledger,
     clusters: new Clusters(rows),
     backups: new Backups(rows),
     host,

@@ -1,7 +1,7 @@
 /** The errors of the EBS direct APIs, most of which have a reason. */
 
 import { messageOf, ServiceError } from '../../core/errors.ts';
-import { OVER_SHARE, VolumeError } from '../../volume-host/errors.ts';
+import { VolumeError } from '../../volume-host/errors.ts';
 
 class EbsError extends ServiceError {
   readonly reason: string;
@@ -64,7 +64,7 @@ export const hostFailure =
     const code = error instanceof VolumeError && error.code;
     if (code === 'not-found') throw noSuchSnapshot(id);
     if (code === 'state') throw invalid('INVALID_SNAPSHOT_ID', `The snapshot '${id}' is no longer pending.`);
+    if (code === 'over-share') throw quotaExceeded(messageOf(error));
     if (code !== 'full') throw error;
-    const reason = messageOf(error) === OVER_SHARE ? OVER_SHARE : "The server's disk is full.";
-    throw quotaExceeded(`${reason} Delete snapshots, or ask the operator for space.`);
+    throw quotaExceeded("The server's disk is full. Delete snapshots, or ask the operator for space.");
   };

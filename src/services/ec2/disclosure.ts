@@ -5,7 +5,7 @@ import { validationError } from '../../core/errors.ts';
 import { type Disclosure, ItemGone } from '../../platform/service/disclosure.ts';
 import type { Platform } from '../../platform/service/platform.ts';
 import { VolumeError } from '../../volume-host/errors.ts';
-import { BLOCK_SIZE } from '../../volume-host/layout.ts';
+import { BLOCK_SIZE, DISCLOSURE_PREFIX } from '../../volume-host/layout.ts';
 import { release } from './cleanup.ts';
 import { contextOf } from './keys.ts';
 import { GIB, type ImageRecord } from './tables.ts';
@@ -32,7 +32,7 @@ export const disclosure: Disclosure<ImageRecord, Platform> = {
         contextOf(dataKey),
       ));
     // A clone shows one moment of a volume that is in use. The job, which tenants cannot see, removes it after a crash.
-    const id = `read-${randomUUID()}`;
+    const id = DISCLOSURE_PREFIX + randomUUID();
     try {
       await rows.commit(release(value, { images: [id], grants: [] }, clock.now() + 7 * DAY_MS));
       await volumeHost

@@ -1,6 +1,6 @@
 /** EC2 API reference, "Error codes". */
 import { messageOf, ServiceError } from '../../core/errors.ts';
-import { OVER_SHARE, VolumeError } from '../../volume-host/errors.ts';
+import { VolumeError } from '../../volume-host/errors.ts';
 
 export const invalidValue = (message: string) => new ServiceError('InvalidParameterValue', message);
 export const invalidCombination = (message: string) =>
@@ -14,8 +14,7 @@ export const unsupported = (what: string) =>
 /** Rethrows an error. Those of the volume host that a client can act on get EC2's codes. */
 export function rethrowForClient(error: unknown): never {
   const code = error instanceof VolumeError ? error.code : undefined;
-  if (code === 'full' && messageOf(error) === OVER_SHARE)
-    throw new ServiceError('ResourceLimitExceeded', OVER_SHARE);
+  if (code === 'over-share') throw new ServiceError('ResourceLimitExceeded', messageOf(error));
   if (code === 'full')
     throw new ServiceError('InsufficientVolumeCapacity', "The server's disk is full.", 'server', error);
   if (code === 'unavailable')

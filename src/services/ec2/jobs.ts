@@ -118,7 +118,7 @@ function failUnlessTransient(error: unknown): Outcome {
   const isFinal =
     error instanceof ServiceError
       ? error.fault === 'client' && error.code !== 'ThrottlingException' && !isProxyOutage(error)
-      : error instanceof VolumeError && (error.code === 'full' || error.code === 'not-found');
+      : error instanceof VolumeError && ['full', 'over-share', 'not-found'].includes(error.code);
   if (!isFinal) throw error;
   return { state: 'error', stateMessage: messageOf(error) };
 }

@@ -5,6 +5,7 @@
 import { yieldIfDue } from '../../core/time-slice.ts';
 import { isDiskFull } from '../../platform/files/disk-space.ts';
 import type { Attachment } from '../attachments.ts';
+import { VolumeError } from '../errors.ts';
 import { BLOCK_SIZE } from '../layout.ts';
 import { type Channel, Disconnect } from './channel.ts';
 import type { Extensions } from './handshake.ts';
@@ -203,7 +204,8 @@ export class Transmission {
 
   #errorOf(error: unknown): number {
     this.#observer.counters.failedRequests += 1;
-    if (isDiskFull(error)) return nbdErrors.noSpace;
+    if (isDiskFull(error) || (error instanceof VolumeError && error.code === 'over-share'))
+      return nbdErrors.noSpace;
     if (!this.#attachment.image.isClosed) this.#observer.reportFailure(error);
     return nbdErrors.io;
   }

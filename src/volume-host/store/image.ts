@@ -25,6 +25,7 @@ const ZEROS = Buffer.alloc(BLOCK_SIZE);
  * `pool.commit`. Methods throw VolumeError or an error of the system.
  */
 export class Image {
+  readonly id: string;
   readonly pool: ImagePool;
   readonly map: BlockMap;
   readonly file: DiskFile;
@@ -33,10 +34,9 @@ export class Image {
   /** The account that pays for new blocks and the map. */
   writer: string | undefined;
   isClosed = false;
-  readonly #id: string;
 
   constructor(pool: ImagePool, id: string, map: BlockMap, file: DiskFile) {
-    this.#id = id;
+    this.id = id;
     this.pool = pool;
     this.map = map;
     this.file = file;
@@ -123,7 +123,7 @@ export class Image {
       this.read(offset - within, block, asStored);
       block.set(stored, within);
     }
-    this.#remap(indexOf(offset), { slot: slots.fill(block, this.writer), version });
+    this.#remap(indexOf(offset), { slot: slots.fill(block, this.writer, entry?.slot), version });
   }
 
   #remap(index: number, entry: Entry | undefined): void {
@@ -131,10 +131,17 @@ export class Image {
     // The file grows now, so that a full disk fails this write and not the commit.
     this.map.set(index, entry, (position) => {
       this.file.write(ZEROS.subarray(0, PAGE_SIZE), position);
-      this.pool.chargeMap(this.#id, this.writer, position + PAGE_SIZE);
+      this.pool.chargeMap(this.id, this.writer, position + PAGE_SIZE);
     });
-    if (entry !== undefined) this.pool.slots.retain([entry.slot]);
-    if (before !== undefined) this.released.push(before.slot);
+    const { slots } = this.pool;
+    if (entry !== undefined) {
+      slots.retain([entry.slot]);
+      slots.countHolder(this.id, [entry.slot], 1);
+    }
+    if (before !== undefined) {
+      this.released.push(before.slot);
+      slots.countHolder(this.id, [before.slot], -1);
+    }
   }
 }
 

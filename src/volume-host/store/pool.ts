@@ -2,6 +2,7 @@
 import { basename, dirname, join } from 'node:path';
 import { coalesceRuns } from '../../platform/database/coalesce-runs.ts';
 import { VolumeError } from '../errors.ts';
+import { CAPTURE_PREFIX } from '../layout.ts';
 import { BlockMap, DamagedMap, encodeHeader, type Header, newVersion } from './block-map.ts';
 import type { Disk, DiskFile } from './disk.ts';
 import { Image } from './image.ts';
@@ -78,20 +79,26 @@ export class Pool {
     change: Pick<Header, 'size' | 'frozen'>,
     writer: string | undefined,
   ): Promise<void> {
+    const { disk, writers } = this.#options;
     // These steps are the instant of the snapshot. With a new version, the source changes no shared slot in place.
     const file = source.map.copy({ ...source.header, ...change, version: newVersion() });
-    if (!this.#options.disk.hasSpace(this.#folder, file.length)) throw diskIsFull();
-    if (writer !== undefined) this.#options.writers.requireShare(this.#folder, writer, file.length);
+    if (!disk.hasSpace(this.#folder, file.length)) throw diskIsFull();
+    if (writer !== undefined) writers.requireMapShare(this.#folder, writer, file.length);
+    // No share may stop a backup. A legal order's clone is not even charged, because usage would reveal the order.
+    const payer =
+      writer ?? (id.startsWith(CAPTURE_PREFIX) ? writers.payerOf(this.#mapPath(source.id)) : undefined);
     // Clones in other pools must see the charge while this one waits for the disk.
-    this.chargeMap(id, writer, file.length);
+    this.chargeMap(id, payer, file.length);
     const shared = source.map.slots();
     this.slots.retain(shared);
+    this.slots.countHolder(id, shared, 1);
     if (!source.header.frozen) source.update({ version: newVersion() });
     await this.commit();
     try {
       await this.#writeMap(id, file);
     } catch (error) {
-      await this.#options.writers.refundMap(this.#mapPath(id));
+      this.slots.countHolder(id, shared, -1);
+      await writers.refundMap(this.#mapPath(id));
       if (this.#failure === undefined) await this.slots.release(shared);
       throw error;
     }
@@ -111,7 +118,10 @@ export class Pool {
     await this.#orFail(() => disk.syncFolder(this.#folder));
     damaged.delete(id);
     await writers.refundMap(this.#mapPath(id));
-    if (image !== undefined) await this.slots.release(image.map.slots());
+    if (image === undefined) return;
+    const named = image.map.slots();
+    this.slots.countHolder(id, named, -1);
+    await this.slots.release(named);
   }
 
   async closeImage(id: string): Promise<void> {
@@ -177,8 +187,10 @@ export class Pool {
       if (image === undefined) continue;
       await makeDurable(image).finally(() => image.file.close());
       const named = image.map.slots();
-      if (named.every((slot) => slot < slots.found)) slots.retain(named);
-      else {
+      if (named.every((slot) => slot < slots.found)) {
+        slots.retain(named);
+        slots.countHolder(id, named, 1);
+      } else {
         this.#reportDamage(id, 'some of its blocks are missing from the slot files');
         slots.isCutShort = true;
       }

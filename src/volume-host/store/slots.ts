@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { yieldIfDue } from '../../core/time-slice.ts';
 import { VolumeError } from '../errors.ts';
-import { BLOCK_SIZE } from '../layout.ts';
+import { BLOCK_SIZE, isTenantImage } from '../layout.ts';
 import type { Disk, DiskFile } from './disk.ts';
 import type { Writers } from './writers.ts';
 
@@ -26,6 +26,8 @@ export class Slots {
   readonly #unsynced = new Set<DiskFile>();
   #hasNewFile = false;
   #references: Uint32Array;
+  /** The number of tenants' images that have each slot now. It only decides whether a write counts as growth. */
+  #holders: Uint32Array;
   #used = 0;
   /** No slot below this one is free. */
   #lowestFree = 0;
@@ -48,6 +50,7 @@ export class Slots {
       this.#unsynced.add(file);
     }
     this.#references = new Uint32Array(this.found + 1);
+    this.#holders = new Uint32Array(this.found + 1);
     // After a power cut, slots may be charged that the files have lost.
     writers.refund(folder, this.found, Number.POSITIVE_INFINITY);
   }
@@ -82,16 +85,19 @@ export class Slots {
     file.write(bytes, positionOf(slot) + offset);
   }
 
-  /** Overwrites a free slot with a whole block, and returns it. The slot stays free until it is retained. */
-  fill(block: Buffer, writer: string | undefined): number {
+  /**
+   * Overwrites a free slot with a whole block, and returns it. The slot stays free until it is retained. If the block
+   * takes the place of a slot that no other volume or snapshot has, the writer does not grow, so its share does not apply.
+   */
+  fill(block: Buffer, writer: string | undefined, replaced: number | undefined): number {
     if (!this.#disk.hasSpace(this.#folder, BLOCK_SIZE)) throw diskIsFull();
-    if (writer !== undefined) this.#writers.requireShare(this.#folder, writer, BLOCK_SIZE);
+    const isGrowth = replaced === undefined || this.#holders[replaced] !== 1;
+    if (writer !== undefined && isGrowth) this.#writers.requireShare(this.#folder, writer, BLOCK_SIZE);
     let slot = this.#references.indexOf(0, this.#lowestFree);
     if (slot === -1) {
       slot = this.#references.length;
-      const grown = new Uint32Array(slot * 2);
-      grown.set(this.#references);
-      this.#references = grown;
+      this.#references = doubled(this.#references);
+      this.#holders = doubled(this.#holders);
     }
     if (this.isCutShort) throw new VolumeError('internal', `a slot file in ${this.#folder} is cut short`);
     this.#lowestFree = slot;
@@ -102,6 +108,12 @@ export class Slots {
 
   retain(slots: Iterable<number>): void {
     for (const slot of slots) if (this.#count(slot, 1) === 1) this.#used += 1;
+  }
+
+  /** Records that an image has gained or lost these slots. Unlike `release`, it need not wait for the disk. */
+  countHolder(image: string, slots: Iterable<number>, change: 1 | -1): void {
+    if (isTenantImage(image))
+      for (const slot of slots) this.#holders[slot] = (this.#holders[slot] ?? 0) + change;
   }
 
   /** Drops one reference to each slot. The maps on disk MUST have lost these references durably. */
@@ -153,3 +165,9 @@ export class Slots {
 }
 
 const positionOf = (slot: number): number => (slot % SLOTS_PER_FILE) * BLOCK_SIZE;
+
+function doubled(counts: Uint32Array): Uint32Array {
+  const grown = new Uint32Array(counts.length * 2);
+  grown.set(counts);
+  return grown;
+}

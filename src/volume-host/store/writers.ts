@@ -6,10 +6,10 @@
  * A map can be large too, and each clone copies it, so a file beside it names the account that pays for it.
  * These files are never synced and their errors are ignored: a wrong count must not cost a volume, and decides no access.
  */
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { SHARE_RATIO } from '../../platform/files/disk-space.ts';
-import { OVER_SHARE, VolumeError } from '../errors.ts';
-import { BLOCK_SIZE } from '../layout.ts';
+import { VolumeError } from '../errors.ts';
+import { BLOCK_SIZE, isTenantImage } from '../layout.ts';
 import type { Writer } from '../messages.ts';
 import type { Disk, DiskFile } from './disk.ts';
 
@@ -21,6 +21,18 @@ const ENTRY_SIZE = 6;
 const entryOf = (account: string): number => Number(account) + 1;
 const accountOf = (entry: number): string => String(entry - 1).padStart(12, '0');
 
+/**
+ * An account's maps may take this part of the free space. Backups copy each map, add a manifest of three times its size,
+ * and are never refused. These copies must fit into the space that the share leaves.
+ */
+const MAP_SHARE = 1 / 100;
+
+const overShare = (usage: string): VolumeError =>
+  new VolumeError(
+    'over-share',
+    `The request would exceed the account's default storage limit. ${usage} Delete volumes or snapshots, or ask the operator to raise the limit.`,
+  );
+
 export class Writers {
   readonly #disk: Disk;
   /** The content of each pool's file, by the pool's folder. It takes 12 MiB for each TiB, and grows by doubling. */
@@ -29,6 +41,8 @@ export class Writers {
   readonly #maps = new Map<string, { readonly entry: number; bytes: number }>();
   /** The bytes that are charged to each entry. */
   readonly #counts = new Map<number, number>();
+  /** The part of these that is in the maps of volumes and snapshots. */
+  readonly #mapBytes = new Map<number, number>();
   readonly #otherBytes = new Map<string, number | undefined>();
 
   constructor(disk: Disk) {
@@ -50,12 +64,28 @@ export class Writers {
     return writer?.account;
   }
 
-  /** Throws VolumeError `full` if that many more bytes would take the account over its share. */
+  /** Throws VolumeError `over-share` if that many more bytes would take the account over its share. */
   requireShare(pool: string, account: string, bytes: number): void {
     const otherBytes = this.#otherBytes.get(account);
     if (otherBytes === undefined) return;
-    const held = otherBytes + this.bytesOf(account) + bytes;
-    if (!this.#disk.hasSpace(pool, bytes + held / SHARE_RATIO)) throw new VolumeError('full', OVER_SHARE);
+    const held = otherBytes + this.bytesOf(account);
+    if (!this.#disk.hasSpace(pool, bytes + (held + bytes) / SHARE_RATIO))
+      throw overShare(`It holds ${held} bytes.`);
+  }
+
+  /** Like `requireShare`, for the copy of a map. */
+  requireMapShare(pool: string, account: string, bytes: number): void {
+    if (this.#otherBytes.get(account) === undefined) return;
+    this.requireShare(pool, account, bytes);
+    const held = this.#mapBytes.get(entryOf(account)) ?? 0;
+    if (!this.#disk.hasSpace(pool, (held + bytes) / MAP_SHARE))
+      throw overShare(`The block maps of its volumes and snapshots take ${held} bytes.`);
+  }
+
+  /** Returns the account that a map is charged to, if any. */
+  payerOf(path: string): string | undefined {
+    const map = this.#maps.get(path);
+    return map && accountOf(map.entry);
   }
 
   /** Reads the file of a pool. Call it once, before the pool is opened. */
@@ -111,8 +141,8 @@ export class Writers {
   async refundMap(path: string): Promise<void> {
     const map = this.#maps.get(path);
     if (map === undefined) return;
+    this.#countMap(path, map.entry, 0);
     this.#maps.delete(path);
-    this.#add(map.entry, -map.bytes);
     await this.#disk.remove(path + PAYER_SUFFIX).catch(() => undefined);
   }
 
@@ -131,6 +161,8 @@ export class Writers {
     if (entry === 0) return;
     const map = this.#maps.getOrInsert(path, { entry, bytes: 0 });
     this.#add(map.entry, bytes - map.bytes);
+    if (isTenantImage(basename(path)))
+      this.#mapBytes.set(map.entry, (this.#mapBytes.get(map.entry) ?? 0) + bytes - map.bytes);
     map.bytes = bytes;
   }
 

@@ -6,11 +6,16 @@ import { isUsable } from './describe.ts';
 import { eventOf } from './progress.ts';
 
 const INTERVAL_MS = 10 * 60_000;
-/** An entry of the log has about this many bytes. The ledger is charged in steps, so that the row rarely changes. */
-const ENTRY_BYTES = 320;
+/** The ledger is charged in steps, so that the row rarely changes. */
 const CHARGE_STEP = 1024 * 1024;
+/** A host on another machine may lie, so these bound the rate of commits and the charge. */
+const CHARGE_INTERVAL_MS = 5_000;
+const MAX_CHARGE = 2 ** 40;
 
-/** Records at most one head for each HSM in ten minutes, and none while its log is unchanged. */
+/**
+ * Records one head for each HSM in ten minutes, and none while its log is unchanged. If the size of its files has
+ * changed by a step, the head is recorded earlier, and the account is charged with it.
+ */
 export class AuditHeads {
   readonly #recorded = new Map<string, { readonly hash: string; readonly time: number }>();
 
@@ -23,10 +28,13 @@ export class AuditHeads {
       if (status?.audit === undefined || !/^[0-9a-f]{64}$/.test(status.audit.hash)) continue;
       const { sequence, hash } = status.audit;
       const [last, time] = [this.#recorded.get(id), clock.now()];
-      if (last !== undefined && (last.hash === hash || Math.abs(time - last.time) < INTERVAL_MS)) continue;
+      const logBytes = Math.floor(Math.min(status.fileBytes, MAX_CHARGE) / CHARGE_STEP) * CHARGE_STEP;
+      const age = last === undefined ? Number.POSITIVE_INFINITY : Math.abs(time - last.time);
+      const isDue =
+        logBytes === charged ? last?.hash !== hash && age >= INTERVAL_MS : age >= CHARGE_INTERVAL_MS;
+      if (!isDue) continue;
       const event = eventOf(cluster, 'RecordAuditHead', id);
       const head = { identity: identityFingerprint(status.identity), sequence, hash };
-      const logBytes = Math.floor((Number(sequence) * ENTRY_BYTES) / CHARGE_STEP) * CHARGE_STEP;
       const charge = logBytes === charged ? {} : putHsm(stored, id, { logBytes });
       await events.commit(charge, {
         ...event,

@@ -2,6 +2,7 @@
 
 import { DAY_MS } from '../../../core/clock.ts';
 import { assertDefined } from '../../../core/ids.ts';
+import { MIB } from '../../../core/lru-cache.ts';
 import { HsmError } from '../../../hsm/protocol/errors.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import {
@@ -18,6 +19,7 @@ import { backupArn, clusterArn } from '../ids.ts';
 import type { BackupTimer, ClusterTimer } from '../timers.ts';
 import { createBackupWithJob } from './new-backup.ts';
 import { eventOf } from './progress.ts';
+import { limitOf } from './run-request.ts';
 
 /**
  * Creates a backup. Each machine with an active HSM writes a file of its own, so that no backup is ever sent between
@@ -197,10 +199,19 @@ export async function backUpDaily(timer: ClusterTimer, due: number, parts: Cloud
       putCluster(stored, { nextBackup: next }),
       parts.timers.dailyBackup(timer, next),
       parts.timers.expireBackups(timer, now),
-      serving ? createBackupWithJob(value, now, parts) : {},
+      serving && (await hasSpaceForBackup(value, now, parts)) ? createBackupWithJob(value, now, parts) : {},
     ),
     eventOf(value, 'UpdateCluster'),
   );
+}
+
+/** At the account's storage limit, daily backups add about 1 MiB a day: a larger one is made less often. */
+async function hasSpaceForBackup(cluster: ClusterRecord, now: number, parts: CloudHsm): Promise<boolean> {
+  if (!(await limitOf(cluster, parts))?.isReached) return true;
+  const backups = await parts.backups.ofCluster(cluster, cluster.id);
+  // A backup that awaits its deletion still has its file.
+  const last = backups.find(({ value }) => value.content !== undefined && value.state !== 'DELETED')?.value;
+  return last?.content === undefined || now - last.created >= Math.floor(last.content.size / MIB) * DAY_MS;
 }
 
 /** Deletes backups older than the cluster's retention. The newest one is always kept. */

@@ -5,16 +5,11 @@
 
 import type { Log } from '../../../core/log.ts';
 import { HsmError } from '../../../hsm/protocol/errors.ts';
+import type { RunRequest } from '../../../hsm-host/messages.ts';
 import { isConflict } from '../../../platform/database/conflict.ts';
 import type { Term } from '../../../platform/database/leader.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
-import {
-  type ClusterRecord,
-  clusterTable,
-  type HsmRecord,
-  locationOf,
-  type StoredCluster,
-} from '../cluster.ts';
+import { type ClusterRecord, clusterTable, locationOf, type StoredCluster } from '../cluster.ts';
 import { machineProblem } from '../rules/machine.ts';
 import { AuditHeads } from './audit-heads.ts';
 import { eraseLeftBackups } from './backup-jobs.ts';
@@ -22,7 +17,7 @@ import { hasUsableHsm } from './describe.ts';
 import { recordExports } from './exports.ts';
 import { eraseLostHsm } from './jobs.ts';
 import { progressOf } from './progress.ts';
-import { removedMembers, runRequest } from './run-request.ts';
+import { limitOf, removedMembers, runRequest } from './run-request.ts';
 import { tamperingOf } from './tampering.ts';
 
 export type ClusterLog = Pick<Log, 'warn' | 'error'>;
@@ -161,12 +156,15 @@ export class Reconciler {
 
   async #act(stored: StoredCluster): Promise<void> {
     const { value: cluster } = stored;
+    const limit = await limitOf(cluster, this.#parts);
     const removed = await removedMembers(stored, this.#parts);
     // Include HSMs that are being deleted, because their last backup may still be made.
     const reachable = cluster.hsms.filter(
       (hsm) => machineProblem(cluster, hsm, this.#parts.host) === undefined,
     );
-    await Promise.all(reachable.map((hsm) => this.#requestRun(cluster, hsm, removed)));
+    await Promise.all(
+      reachable.map((hsm) => this.#requestRun(runRequest(cluster, hsm, { removed, limit }, this.#parts))),
+    );
     const progress = progressOf(stored, this.#parts);
     if (progress !== undefined) await this.#parts.events.commit(progress.change, progress.event);
     // The new row may require another step.
@@ -190,14 +188,13 @@ export class Reconciler {
       );
   }
 
-  async #requestRun(cluster: ClusterRecord, hsm: HsmRecord, removed: readonly string[]): Promise<void> {
+  async #requestRun(request: RunRequest): Promise<void> {
     const requested = this.#requested;
-    const request = runRequest(cluster, hsm, removed, this.#parts);
     const requestText = JSON.stringify(request);
-    if (requested.get(hsm.id) === requestText) return;
-    requested.delete(hsm.id);
+    if (requested.get(request.hsmId) === requestText) return;
+    requested.delete(request.hsmId);
     await this.#parts.host.call('run', request);
-    requested.set(hsm.id, requestText);
+    requested.set(request.hsmId, requestText);
   }
 
   /** Records exports as soon as their number changes, because the HSM may be lost later. */

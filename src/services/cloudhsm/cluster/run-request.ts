@@ -16,11 +16,23 @@ import { deviceRequest } from '../rules/device.ts';
 import { presumedHost } from '../rules/machine.ts';
 import { clientNetworksOf } from '../tags.ts';
 
-/** `removed` is the result of `removedMembers`. */
+/** Returns the storage limit that applies to the files of a cluster, if any. */
+export async function limitOf(
+  { account, elsewhere }: ClusterRecord,
+  { ledger }: CloudHsm,
+): Promise<RunRequest['limit']> {
+  const { bytes, isReached } = await ledger.storageLimit(account);
+  if (bytes === Number.POSITIVE_INFINITY) return undefined;
+  const isShare = bytes === 'share';
+  // The ledger's share is one of the server's disk, which HSMs on other machines do not use.
+  return { account, isShare, isReached: isReached && (!isShare || elsewhere === undefined) };
+}
+
+/** `removed` is the result of `removedMembers`, and `limit` that of `limitOf`. */
 export function runRequest(
   cluster: ClusterRecord,
   hsm: HsmRecord,
-  removed: readonly string[],
+  { removed, limit }: Pick<RunRequest, 'removed' | 'limit'>,
   parts: CloudHsm,
 ): RunRequest {
   const { host, port } = addressOf(cluster, hsm, parts);
@@ -50,6 +62,7 @@ export function runRequest(
       .filter((other) => !isHere(other))
       .map(peer),
     removed,
+    limit,
     clientNetworks: clientNetworksOf(cluster.tags),
     backupId: hsm.backupId ?? '',
     clusterCertificate: cluster.initialization?.clusterCertificate ?? '',

@@ -63,7 +63,7 @@ export const copyBackupToRegion = operation('CopyBackupToRegion', {
   readOnly: false,
   audit: ['BackupId', 'DestinationRegion', 'TagList'],
   async run(_input, call, { source: stored, region, id, tags }, parts) {
-    const { content: _content, policy: _policy, restoredBy: _restoredBy, ...source } = requireReady(stored);
+    const { content, policy: _policy, restoredBy: _restoredBy, ...source } = requireReady(stored);
     if (region === call.region) throw invalidRequest(`The backup is in ${region} already.`);
     requireValidTags(tags);
     requireNoReservedTags(tags.map(({ Key }) => Key));
@@ -74,7 +74,7 @@ export const copyBackupToRegion = operation('CopyBackupToRegion', {
       state: 'CREATE_IN_PROGRESS',
       neverExpires: false,
       tags,
-      source: { region: source.region, backupId: source.id, copied: call.time },
+      source: { region: source.region, backupId: source.id, copied: call.time, size: content?.size ?? 0 },
     };
     call.record.responseElements = { destinationBackupArn: backupArn(copy, id) };
     await call.commit(
