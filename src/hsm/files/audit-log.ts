@@ -38,7 +38,10 @@ const REWRITING: readonly Opcode[] = [
 ];
 
 const rationSpent = (): HsmError =>
-  new HsmError('full', `${DISK_FULL}, or the account is at its storage limit: free some space`);
+  new HsmError(
+    'full',
+    `${DISK_FULL}: the account is at its storage limit, or only the reserve is left. Free some space`,
+  );
 
 /** Appends and reads entries, which are numbered from 1. All I/O is synchronous. */
 export class AuditLog {
