@@ -22,14 +22,17 @@ export interface HostClientOptions {
   readonly zones?: readonly string[] | undefined;
   /** The only account that may use it. */
   readonly account?: string | undefined;
+  /** Set if a tenant added the machine. `id` replaces the id that the host states, and its HSMs get the ports after `port`. */
+  readonly added?: { readonly id: string; readonly port: number };
   /** See `RemoteHost.route`. */
   readonly route?: (hsmId: string, from: string) => PeerRoute | undefined;
 }
 
+/** `account` is set if the host serves no other. */
 export interface HostEvents {
   /** The host is connected. It runs no HSM until it is asked to. */
-  attached(): void;
-  lost(): void;
+  attached(account?: string): void;
+  lost(account?: string): void;
   status(status: HsmStatus): void;
 }
 
@@ -71,6 +74,10 @@ export class HostClient {
   /** The id of the host's machine; undefined if it is the server's own, or not connected. */
   get machineId(): string | undefined {
     return this.#machineId;
+  }
+
+  get isClosed(): boolean {
+    return this.#closed;
   }
 
   /** Sets the receiver of events. */
@@ -186,7 +193,7 @@ export class HostClient {
     if (reply === undefined || !MACHINE_ID.test(reply.machine)) return link.close();
     setTimeout(() => void this.#identify(link), PING_MS).unref();
     if (this.#machineId !== undefined) return;
-    this.#machineId = reply.machine;
+    this.#machineId = this.options.added?.id ?? reply.machine;
     this.#events?.attached();
   }
 
@@ -200,7 +207,7 @@ export class HostClient {
     if (this.#link !== link) return;
     this.#forgetLink();
     this.#requestPair();
-    if (!this.#closed) this.#events?.lost();
+    if (!this.#closed) this.#events?.lost(this.options.account);
   }
 
   #forgetLink(): void {

@@ -1,41 +1,107 @@
-/** Runs the shell blocks of docs/use/hsms-on-your-machine.md in their order, in one shell, with ports that are free. */
+/** A tenant joins a server with TLS, and follows docs/use/hsms-on-your-machine.md. The tests run in their order. */
 import assert from 'node:assert/strict';
+import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { after, test } from 'node:test';
+import { ApiClient } from '../../src/cli/api-client.ts';
+import { loadProfile } from '../../src/cli/api-profile.ts';
+import { callOperator } from '../../src/cli/operator-client.ts';
+import * as cloudhsm from '../../src/core/shapes/cloudhsmv2.ts';
+import * as kms from '../../src/core/shapes/kms.ts';
+import * as own from '../../src/core/shapes/lockholm.ts';
 import { root } from '../clients/environment.ts';
 import { temporaryFolder } from '../operator/node.ts';
+import { waitFor } from '../support/cloudhsm.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../support/documents.ts';
 import { programEnvironment } from '../support/environment.ts';
-import { reservePorts } from '../support/free-address.ts';
+import { freeAddress } from '../support/free-address.ts';
+import { type HsmMachine, startHsmMachine } from '../support/hsm-machine.ts';
 import { requirePrograms } from '../support/programs.ts';
+import { startServer } from '../support/server.ts';
 
 await requirePrograms('python-clients', 'bash');
+const folder = await temporaryFolder();
+const path = (name: string) => join(folder.path, name);
+const [data, listen, hostAddress] = [path('server'), await freeAddress(), await freeAddress()];
+const allow = (networks: string) =>
+  writeFile(path('server.yaml'), `tls: auto\nhsm-allow-list: [${networks}]\n`);
+const start = () => startServer({ data, listen, args: ['--config', path('server.yaml')], isUnready: true });
+await allow('127.0.0.1');
+let server = await start();
+let machine: HsmMachine | undefined;
+after(async () => {
+  await Promise.all([server.stop(), machine?.stop()]);
+  await folder.remove();
+});
 
-/**
- * Each job is a shell and the program that it waits for, and `set -m` gives them a process group. The shell ends at once,
- * while the program still writes files. So the program inherits a copy of the output, and `runShell` waits for that to close.
- */
-const endJobs = `set -m; exec 9>&1; trap 'for job in $(jobs -p); do kill -- -$job; done' EXIT`;
+const env = {
+  ...programEnvironment,
+  PATH: `${join(root, 'test', '.cache', 'venv', 'bin')}:${programEnvironment.PATH}`,
+  HOME: folder.path,
+  AWS_CONFIG_FILE: path('.aws/config'),
+  AWS_SHARED_CREDENTIALS_FILE: path('.aws/credentials'),
+};
+async function shell(script: string): Promise<string> {
+  const { code, stdout, stderr } = await runShell(`${lockholmFunction}\n${script}`, {
+    cwd: folder.path,
+    env,
+  });
+  assert.equal(code, 0, `${stdout}\n${stderr}`);
+  return stdout;
+}
+const [hostCommand, commands = ''] = shellBlocks('docs/use/hsms-on-your-machine.md');
+const startHost = () => startHsmMachine(path('hsms'), hostAddress, ['--profile', 'shop'], env);
+const tenant = async () => new ApiClient(await loadProfile({ data, profile: 'shop' }, env));
+const encrypt = async () =>
+  (await tenant()).call(kms, 'Encrypt', { KeyId: 'alias/papers', Plaintext: Buffer.of(1) });
+const listed = async () => (await (await tenant()).call(own, 'ListHsmMachines', {})).Machines;
 
-test('a server uses HSMs of another machine as the page says', { timeout: 120_000 }, async () => {
-  const folder = await temporaryFolder();
-  const port = await reservePorts();
-  const blocks = shellBlocks('docs/use/hsms-on-your-machine.md').join('\n').replaceAll(':2220', `:${port}`);
-  try {
-    const { code, stdout, stderr } = await runShell([lockholmFunction, endJobs, blocks].join('\n'), {
-      cwd: folder.path,
-      env: {
-        ...programEnvironment,
-        PATH: `${join(root, 'test', '.cache', 'venv', 'bin')}:${programEnvironment.PATH}`,
-        HOME: folder.path,
-        AWS_EC2_METADATA_DISABLED: 'true',
-        LOCKHOLM_LISTEN: '127.0.0.1:0',
-        LOCKHOLM_HSM_PORT: String(port + 1),
-      },
-    });
-    assert.equal(code, 0, `${stdout}\n${stderr}`);
-    assert.match(stdout, new RegExp(`^localhost:${port + 1}$`, 'm'));
-  } finally {
-    await folder.remove();
-  }
+test('one file gives aws and lockholm a profile with the endpoint, the CA and the key of the log', async () => {
+  const output = await shell(`lockholm account create --name shop --out shop.join --data server
+    lockholm account join shop.join
+    aws sts get-caller-identity --profile shop
+    lockholm audit verify --profile shop`);
+  assert.match(output, /at https:.*user\/administrator.* is complete /s);
+  assert.doesNotMatch(output, /came with the evidence|secretAccessKey/);
+});
+
+test('the tenant gets a key in HSMs on the machine that it added, which then cannot be removed', async () => {
+  assert.equal(hostCommand?.trim(), 'lockholm hsm host --profile shop --data hsms');
+  machine = await startHost();
+  assert.match(machine.output(), /server is connected.*counts it as the operator's/s);
+  assert.match(await shell(`${commands}\nls hsms/hsm`), /connected\n +added by .*\nhsm-\w+\nhsm-\w+\n$/);
+  const MachineId = (await listed())[0]?.MachineId ?? '';
+  await assert.rejects(
+    (await tenant()).call(own, 'RemoveHsmMachine', { MachineId }),
+    /Delete its HSMs first/,
+  );
+});
+
+test('the key works after a rotation of the domain key and a restart of the server', async () => {
+  await shell('lockholm admin domain rotate --data server');
+  await server.stop();
+  server = await start();
+  await waitFor('the machine', async () => (await listed()).find(({ Connected }) => Connected));
+  await waitFor('the key', () => encrypt().catch(() => undefined));
+});
+
+test('taking the network off the allow-list disconnects the host and its HSMs', async () => {
+  await allow('');
+  await callOperator(data, 'ReloadSettings', {});
+  await waitFor('the refusal', async () =>
+    (await listed()).find(({ Problem }) => Problem?.includes('hsm-allow-list')),
+  );
+  await waitFor('the key to fail', () => encrypt().then(() => undefined, String));
+});
+
+test('a host that restarts with a new key keeps its HSMs', async () => {
+  await allow('127.0.0.0/8');
+  await callOperator(data, 'ReloadSettings', {});
+  await machine?.stop();
+  await rm(path('hsms/hsm-host-key'));
+  machine = await startHost();
+  await waitFor('a locked HSM', async () => {
+    const { Clusters } = await (await tenant()).call(cloudhsm, 'DescribeClusters', {});
+    return Clusters?.[0]?.Hsms?.find(({ StateMessage }) => StateMessage?.includes('unlock'));
+  });
 });

@@ -72,9 +72,13 @@ test('calls that would need the disk of a node name the missing setting', async 
     new AwsClient({ ...cluster.credentials, region: 'us-east-1', service, retries: 0 });
   const headers = {
     'Content-Type': 'application/x-amz-json-1.1',
-    'X-Amz-Target': 'BaldrApiService.DescribeClusters',
+    'X-Amz-Target': 'BaldrApiService.CreateCluster',
   };
-  assert.match(await (await aws('cloudhsm').fetch(a.endpoint, { headers, body: '{}' })).text(), /--hsm-host/);
+  const wanted = JSON.stringify({ HsmType: 'hsm1.medium', SubnetIds: ['subnet-0000000a'] });
+  assert.match(
+    await (await aws('cloudhsm').fetch(a.endpoint, { headers, body: wanted })).text(),
+    /the setting hsm-host/,
+  );
   const body = new URLSearchParams({ Action: 'DescribeVolumes', Version: '2016-11-15' }).toString();
   const form = { 'Content-Type': 'application/x-www-form-urlencoded' };
   assert.match(await (await aws('ec2').fetch(a.endpoint, { headers: form, body })).text(), /--volume-host/);

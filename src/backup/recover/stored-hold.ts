@@ -8,7 +8,7 @@ import { readFile, rm } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { canonicalJson } from '../../core/canonical-json.ts';
 import { holdPath, pendingRestorePath } from '../../platform/files/data-files.ts';
-import { replaceFileDurably } from '../../platform/files/durable-file.ts';
+import { replaceFileDurably, syncFolderNow } from '../../platform/files/durable-file.ts';
 import { BackupError } from '../errors.ts';
 import type { PendingRestore } from '../restore/pending-restore.ts';
 import { recoveringPath } from './replace-data.ts';
@@ -19,7 +19,13 @@ export const isHeld = (data: string): boolean => existsSync(holdPath(data));
 
 /** `time` is that of the server's state, in milliseconds since the epoch. It is synchronous, because the caller exits at once. */
 export function storeHold(data: string, time: number): void {
-  if (!isHeld(data)) writeFileSync(holdPath(data), `${time}\n`, { mode: 0o600, flush: true });
+  if (isHeld(data)) return;
+  try {
+    writeFileSync(holdPath(data), `${time}\n`, { mode: 0o600, flush: true });
+  } finally {
+    // A full disk leaves an empty file, which holds the server too.
+    syncFolderNow(data);
+  }
 }
 
 /** Rejects with BackupError `behind`. That of `comparison` is preferred, because it names the point to roll forward to. */

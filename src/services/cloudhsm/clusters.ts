@@ -11,7 +11,7 @@ import { resourceNotFound } from './errors.ts';
 
 /**
  * Written by every change that counts towards the quotas of `<account>/<region>`, so that concurrent ones conflict.
- * Copies of backups write `<account>/copies`.
+ * Copies of backups write `<account>/copies`, and new machines `<account>/machines`.
  */
 export const hsmLimitTable = defineTable<Record<string, never>>({
   name: 'hsm-limit',
@@ -41,9 +41,9 @@ export class Clusters {
     return Array.fromAsync(scanAll(this.#rows, clusterTable, accountRegionPrefix(accountRegion)));
   }
 
-  /** The clusters of every account and Region. */
-  everywhere(): AsyncIterable<StoredCluster> {
-    return scanAll(this.#rows, clusterTable, '');
+  /** The clusters in every Region, of one account or of all. */
+  everywhere(account = ''): AsyncIterable<StoredCluster> {
+    return scanAll(this.#rows, clusterTable, account);
   }
 
   /**
