@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Command, Option } from 'commander';
+import { cloneExports } from '../core/clone-exports.ts';
 import { Failure } from './failure.ts';
 import { print, quoteForShell } from './output.ts';
 import { type Flags, givenFlags } from './program.ts';
@@ -79,6 +80,8 @@ function showReady(served: ServerSummary): void {
   const { version, endpoint, data, seal, sealBesideData, dev, caBundle } = served;
   const use = dev ? howToUseDev(endpoint) : howToUse(data);
   const lines = [`Lockholm ${version} serves ${endpoint} (data: ${data}).`, '', ...use];
+  const exports = cloneExports(data);
+  if (exports !== undefined) lines.push('For the lockholm command, also paste this one:', `  ${exports}`);
   if (caBundle !== undefined) {
     lines.push(
       '',

@@ -165,6 +165,8 @@ export interface Call<Change = unknown> {
   readonly sourceIp: string;
   readonly userAgent: string;
   readonly referer?: string | undefined;
+  /** The header `x-lockholm-replaces`: the base64 SHA-256 of the policy that PutKeyPolicy is meant to replace. */
+  readonly replaces?: string | undefined;
   /** Absent for unsigned requests and internal calls. */
   readonly signature?: Signature | undefined;
   /**

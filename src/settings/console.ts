@@ -1,4 +1,6 @@
 /** The settings of the console. */
+
+import { isIP } from 'node:net';
 import { isLoopback } from '../core/loopback.ts';
 import { issuers, listenAddress, type Parser } from './parsers.ts';
 import { NotAllowed } from './problems.ts';
@@ -83,6 +85,11 @@ export function consoleProblems(settings: Settings): readonly string[] {
       settings.consoleUrl === null &&
       'console-listen: beyond loopback the console needs TLS: set tls-cert and tls-key, or tls auto. ' +
         'Behind a TLS proxy or a forwarded port, set console-url to the address that browsers use',
+    // Links would begin with this name, which may lead a browser to another machine. Custodians approve only console-url.
+    isRemote &&
+      isIP(address.host) === 0 &&
+      settings.consoleUrl === null &&
+      'console-listen: with a host name, also set console-url to the address that browsers use',
     (issuer === null) !== (settings.consoleOidcClient === null) &&
       'console-oidc-issuer and console-oidc-client must be set together',
     issuer !== null &&

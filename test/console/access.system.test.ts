@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { checkPage, goTo, startConsole } from '../support/console.ts';
+import { apiOf, checkPage, goTo, startConsole } from '../support/console.ts';
+import { choose, field, openDialog, row, sees, submit } from '../support/console-forms.ts';
 import { requirePrograms } from '../support/programs.ts';
 
 await requirePrograms('chromium');
-const { url, open, query, createUser } = await startConsole();
+const { server, url, open, json, query, createUser } = await startConsole();
 const MARKUP = '<img src=x onerror=alert(1)><b>bold</b>';
 
 test('a user leads to its group, the group to its policy, and the policy to its document', async (t) => {
@@ -38,6 +39,79 @@ test('a user leads to its group, the group to its policy, and the policy to its 
   assert.equal(await page.locator('main img, main b').count(), 0);
   assert.equal(await page.title(), 'decrypt | Lockholm');
   await checkPage(page, 'policy');
+});
+
+test('a new user gets a policy and an access key, whose secret is shown once, and loses both', async (t) => {
+  const page = await open(t, '/access/users');
+  const dialog = await openDialog(page, 'Create user');
+  await field(dialog, 'User name').fill('billing');
+  await submit(dialog, 'Create user');
+  await openDialog(page, 'Attach policy');
+  await choose(page, 'Managed policy', 'AWSCloudHSMFullAccess');
+  await submit(dialog, 'Attach');
+  await openDialog(page, 'Create access key');
+  await dialog.getByRole('button', { name: 'Create access key' }).click();
+  await sees(page, 'Copy the secret now.');
+  const [accessKeyId = '', secretAccessKey = ''] = (await dialog.locator('dd').allInnerTexts()).map((text) =>
+    text.trim(),
+  );
+  await checkPage(page, 'access-key');
+  await submit(dialog, 'Done');
+  assert.ok(!(await page.content()).includes(secretAccessKey));
+  const call = () =>
+    apiOf(server, { accessKeyId, secretAccessKey }).json('cloudhsm', 'BaldrApiService.DescribeClusters');
+  await call();
+
+  await row(page, 'AWSCloudHSMFullAccess').getByRole('radio').check();
+  await submit(await openDialog(page, 'Detach'), 'Detach');
+  await assert.rejects(call(), /AccessDenied/);
+  await row(page, accessKeyId).getByRole('radio').check();
+  await submit(await openDialog(page, 'Delete'), 'Delete');
+  await assert.rejects(call(), /UnrecognizedClient/);
+});
+
+test("a key's lists change its policy, and keep other statements and a concurrent change", async (t) => {
+  const { KeyId } = (await json<{ KeyMetadata: { KeyId: string } }>('kms', 'TrentService.CreateKey'))
+    .KeyMetadata;
+  const policy = async () =>
+    JSON.parse((await json<{ Policy: string }>('kms', 'TrentService.GetKeyPolicy', { KeyId })).Policy);
+  const uma = apiOf(server, await createUser('uma', []));
+  const encrypt = () => uma.json('kms', 'TrentService.Encrypt', { KeyId, Plaintext: 'AAAA' });
+  const manage = () => uma.json('kms', 'TrentService.EnableKey', { KeyId });
+  const AWS = 'arn:aws:iam::000000000000:user/uma';
+  const page = await open(t, `/keys/${KeyId}`);
+  const table = (name: string) => page.getByRole('table', { name });
+  const dialog = await openDialog(page, 'Add users');
+  await field(dialog, 'Other principals').fill(AWS);
+
+  // These have the names of the lists' statements, but another meaning.
+  const changed = await policy();
+  changed.Statement.push(
+    { ...changed.Statement[0], Sid: 'KeyUsers' },
+    { Sid: 'KeyAdministrators', Effect: 'Deny', Principal: { AWS }, Action: 'kms:DisableKey', Resource: '*' },
+  );
+  await json('kms', 'TrentService.PutKeyPolicy', { KeyId, Policy: JSON.stringify(changed) });
+  await dialog.getByRole('button', { name: 'Add', exact: true }).click();
+  await sees(dialog, 'The policy was changed meanwhile');
+  await sees(page, 'Deny: kms:DisableKey');
+  await submit(dialog, 'Add');
+  await sees(table('Key users'), 'user/uma');
+  await encrypt();
+  await assert.rejects(manage(), /AccessDenied/);
+  await field(await openDialog(page, 'Add administrators'), 'Other principals').fill(AWS);
+  await submit(dialog, 'Add');
+  await sees(table('Key administrators'), 'user/uma');
+  await manage();
+  await checkPage(page, 'key-members');
+
+  for (const role of ['users', 'administrators']) {
+    await row(table(`Key ${role}`), 'user/uma')
+      .getByRole('checkbox')
+      .check();
+    await submit(await openDialog(page, `Remove ${role}`), `Remove ${role}`);
+    await sees(table(`Key ${role}`), 'None are listed.');
+  }
+  assert.deepEqual(await policy(), changed);
 });
 
 test('a restricted user sees what is empty, and what is denied', async (t) => {

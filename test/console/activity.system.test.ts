@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { FIRST_ACCOUNT } from '../../src/core/ids.ts';
+import { lockholm } from '../support/command-line.ts';
 import { apiOf, checkPage, goTo, startConsole } from '../support/console.ts';
 import { establishCustodians, runApproved } from '../support/custodians.ts';
 import { requirePrograms } from '../support/programs.ts';
@@ -48,6 +49,22 @@ test('the chart and the table count the uses of keys', async (t) => {
   await page.getByLabel('Resource').fill('ffffffff-none');
   await page.keyboard.press('Enter');
   await page.getByText('No key was used in this time.').waitFor();
+});
+
+test("the server's own actions are not shown as those of AWS, except in the exact record", async (t) => {
+  await json('kms', 'TrentService.DescribeKey', { KeyId: 'alias/aws/ebs' });
+  const page = await open(t, '/activity');
+  const own = page.getByRole('row', { name: /CreateKey.*this server/ });
+  await own.getByRole('button').click();
+  await page.getByText('This server did this itself.').waitFor();
+  assert.doesNotMatch(await page.locator('body').innerText(), /AWS Internal|amazonaws/);
+  await checkPage(page, 'log-internal');
+  await page.getByRole('button', { name: "Record in CloudTrail's format" }).click();
+  await page.getByText('"sourceIPAddress": "AWS Internal"').waitFor();
+  assert.match(
+    (await lockholm(['audit', 'tail', '--data', server.data])).stdout,
+    /CreateKey.*\(this server\)/,
+  );
 });
 
 test('a legal order appears with its approvers', async (t) => {

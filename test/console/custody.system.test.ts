@@ -6,6 +6,7 @@ import { after, test } from 'node:test';
 import type { Page } from 'playwright-core';
 import { temporaryFolder } from '../operator/node.ts';
 import { policyOf } from '../support/any-service.ts';
+import { waitFor } from '../support/cloudhsm.ts';
 import { checkPage, goTo, startConsole } from '../support/console.ts';
 import { requirePrograms } from '../support/programs.ts';
 
@@ -59,6 +60,19 @@ async function checkLayout(page: Page): Promise<void> {
 async function choose(page: Page, label: string, option: string): Promise<void> {
   await page.getByRole('button', { name: label }).click();
   await page.getByRole('option', { name: option }).first().click();
+}
+
+/** Fails if a verdict in a table reaches beyond its cell, or beyond a phone's screen. */
+async function checkVerdictsOnPhone(page: Page): Promise<void> {
+  const before = page.viewportSize() ?? assert.fail();
+  await page.setViewportSize({ width: 375, height: 800 });
+  const fits = `(() => {
+    const right = (element) => element.getBoundingClientRect().right;
+    const shown = [...document.querySelectorAll('table .verdict > :last-child')].filter(right);
+    return shown.length > 0 && shown.every((each) => right(each) <= Math.min(375, right(each.closest('th, td'))));
+  })()`;
+  await waitFor('the verdicts to fit', () => page.evaluate<boolean>(fits));
+  await page.setViewportSize(before);
 }
 
 test('the first screen says what to choose and why, and marks a "what if"', async (t) => {
@@ -121,6 +135,7 @@ test('the findings are ranked, and lead to the path of the first', async (t) => 
     'Access key beside the data',
   ]);
   await checkPage(page, 'custody-subjects');
+  await checkVerdictsOnPhone(page);
   await page.getByRole('link', { name: 'See the path' }).click();
   await heading(page, 'Can they read alias/public without you?');
   await page.locator('.node', { hasText: 'Call kms:Decrypt' }).getByText('Stop it here').waitFor();
@@ -167,6 +182,7 @@ test('an officer asks about parties and countries, tries changes, and prints the
   await answer(page, /A thief of the disk can take the key/);
   await page.getByRole('button', { name: 'Print' }).click({ trial: true });
   await checkPage(page, 'custody-report');
+  await checkVerdictsOnPhone(page);
   await page.emulateMedia({ media: 'print' });
   assert.equal(await page.getByRole('navigation').count(), 0);
   const printed = await page.locator('.custody-report').innerText();

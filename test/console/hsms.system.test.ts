@@ -54,6 +54,17 @@ test('a key store is created and connected by the commands that are shown, and d
   await sees(page, '$3.20');
   await sees(row(page, 'backup-').first(), 'Ready');
   assert.equal(await row(page, 'hsm-').count(), 2);
+  await link(page.getByRole('table', { name: 'KMS keys in these HSMs' }), 'in-hsms').waitFor();
+  await sees(page, 'An export cannot be undone');
+  await field(page, 'Key label').fill('ledger');
+  await button(page, 'Export the key to KMS').click();
+  // The variables and --yes answer the questions that these commands ask on a terminal.
+  const [createCryptoUser, ...asUser] = await page.locator('pre').allTextContents();
+  await run(`LOCKHOLM_HSM_NEW_PASSWORD=a-password ${createCryptoUser}`);
+  await run(`export LOCKHOLM_HSM_PASSWORD=a-password; ${asUser.join(' && ')} --yes`);
+  await json('kms', 'TrentService.Encrypt', { KeyId: 'alias/ledger', Plaintext: 'AAAA' });
+  await button(page, 'Refresh exported and imported keys').click();
+  await sees(page.getByRole('table', { name: 'Exported and imported keys' }), /^0x/);
   await checkPage(page, 'cluster');
   dialog = await openDialog(page, 'Unlock');
   assert.equal(await dialog.locator('input, textarea').count(), 0);

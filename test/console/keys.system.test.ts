@@ -133,7 +133,7 @@ test('a sign-in that ends in the wizard loses no input, and creates one key', as
 
 test("the policy editor shows the server's errors, keeps its text, and notices another change", async (t) => {
   const { KeyId } = await createKey('policy');
-  const page = await open(t, `/keys/${KeyId}`);
+  const page = await open(t, `/keys/${KeyId}?tab=policy`);
   await button(page, 'Edit policy').click();
   const editor = field(page, 'Policy document');
   const original = await editor.inputValue();

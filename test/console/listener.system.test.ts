@@ -1,9 +1,11 @@
 /** What the console's listener serves and refuses, and its sign-in links, without a browser. */
 import assert from 'node:assert/strict';
+import { hash } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { after, test } from 'node:test';
 import { AwsClient } from 'aws4fetch';
+import type { LogEvent } from '../../src/core/shapes/lockholm.ts';
 import { eventBytes, readFiles } from '../chaos/files.ts';
 import { lockholm } from '../support/command-line.ts';
 import {
@@ -76,7 +78,7 @@ test('every response has the policy, and no path reaches another file', async ()
     assert.equal((await fetch(`${url}/assets/${path}`)).status, 404);
 });
 
-test('objects are listed but never read or written, and presigned or anonymous requests are refused', async () => {
+test('an object is served only as a download, and presigned or anonymous requests are refused', async () => {
   await api.request('s3', '/site', { method: 'PUT' });
   await api.request('s3', '/site?publicAccessBlock', { method: 'DELETE' });
   const Statement = [
@@ -97,11 +99,19 @@ test('objects are listed but never read or written, and presigned or anonymous r
   const { request } = inConsole(root);
   assert.match(await request('s3', '/site?list-type=2'), /<Key>page</);
   await request('s3', '/site/page', { method: 'HEAD' });
-  await assert.rejects(request('s3', '/site/page'), NOT_SERVED);
-  await assert.rejects(request('s3', '/site/other', { method: 'PUT', body: 'x' }), NOT_SERVED);
+  const copy = { method: 'PUT', headers: { 'x-amz-copy-source': '/site/page' } };
+  await assert.rejects(request('s3', '/site/other', copy), NOT_SERVED);
   await assert.rejects(request('ebs', '/snapshots/snap-0123456789abcdef0/blocks'), NOT_SERVED);
 
   const client = new AwsClient({ ...root, service: 's3', region: REGION });
+  const headers = { 'content-type': 'text/html', 'content-encoding': 'gzip', 'cache-control': 'public' };
+  await request('s3', '/site/other', { method: 'PUT', headers, body: '<script>' });
+  const saved = await client.fetch(`${url}/site/other?response-content-disposition=inline`);
+  assert.deepEqual(
+    [...Object.keys(headers), 'content-disposition'].map((name) => saved.headers.get(name)),
+    ['application/octet-stream', null, 'no-store', 'attachment'],
+  );
+  assert.equal(await saved.text(), '<script>');
   const presign = async (path: string, method: string) =>
     fetch(await client.sign(url + path, { method, aws: { signQuery: true } }));
   for (const response of [await fetch(`${url}/site/page`), await presign('/site/page', 'GET')])
@@ -116,6 +126,8 @@ test('objects are listed but never read or written, and presigned or anonymous r
     await fetch(`${url}/site?tagging`, { method: 'DELETE' }),
     await fetch(`${url}/site`, { method: 'POST', body: form }),
     await presign('/site?tagging', 'DELETE'),
+    await presign('/site/page', 'PUT'),
+    await fetch(`${url}/site/page`, { method: 'PUT', body: 'x' }),
   ])
     assert.match(await response.text(), NOT_SERVED);
 });
@@ -175,12 +187,16 @@ test('a session keeps the limits of a role session, and ends with the role', asy
   await assert.rejects(whoAmI(session), UNKNOWN);
 });
 
-test('a session obtains no other credential, and ends at sign-out or revocation', async () => {
+test('a session obtains no other session and no root access key, and ends at sign-out or revocation', async () => {
   const [session, other] = [await redeem(await createLink(root)), await redeem(await createLink(root))];
   const { json, query } = inConsole(session);
   await assert.rejects(json('lockholm', 'Lockholm.CreateSignInLink'), NOT_SERVED);
   await assert.rejects(query('sts', 'GetSessionToken'), NOT_SERVED);
-  await assert.rejects(query('iam', 'CreateAccessKey'), NOT_SERVED);
+  await assert.rejects(query('iam', 'CreateAccessKey'), /cannot change the root user/);
+  await assert.rejects(
+    query('iam', 'DeleteAccessKey', { AccessKeyId: root.accessKeyId }),
+    /cannot change the root user/,
+  );
   await assert.rejects(redeem(session), UNKNOWN);
   await json('lockholm', 'Lockholm.EndConsoleSession');
   await assert.rejects(whoAmI(session), UNKNOWN);
@@ -189,7 +205,49 @@ test('a session obtains no other credential, and ends at sign-out or revocation'
   await assert.rejects(whoAmI(other), UNKNOWN);
 });
 
-test('a session reaches no plaintext, no key to a volume, and no way to a root access key', async () => {
+test("a session reads objects and creates access keys only as policies allow, and passes on the operator's mark", async () => {
+  const limited = inConsole(
+    await redeem(await createLink(await api.createUser('dan', ['lockholm:CreateSignInLink']))),
+  );
+  await api.request('s3', '/private', { method: 'PUT' });
+  await api.request('s3', '/private/a', { method: 'PUT', body: 'x' });
+  await assert.rejects(limited.request('s3', '/private/a'), /AccessDenied/);
+  await assert.rejects(limited.request('s3', '/private/a', { method: 'PUT', body: 'y' }), /AccessDenied/);
+  await assert.rejects(limited.query('iam', 'CreateAccessKey'), /user\/dan is not authorized/);
+
+  const session = inConsole(await redeem(await createLink(root)));
+  const made = credentialsIn(await session.query('iam', 'CreateAccessKey', { UserName: 'dan' }));
+  secrets.push(made.secretAccessKey);
+  await whoAmI(made);
+  const { Events } = await api.json<{ Events: LogEvent[] }>('lockholm', 'Lockholm.ListEvents');
+  const [use, creation] = Events.filter(({ Record }) => Record.includes(made.accessKeyId));
+  assert.deepEqual([creation?.Name, creation?.AccessKeyId], ['CreateAccessKey', root.accessKeyId]);
+  assert.deepEqual([use?.AccessKeyId, use?.OperatorCredential], [made.accessKeyId, root.accessKeyId]);
+});
+
+test('of concurrent calls that replace the same key policy, one succeeds', async () => {
+  const { KeyId } = (await api.json<{ KeyMetadata: { KeyId: string } }>('kms', 'TrentService.CreateKey'))
+    .KeyMetadata;
+  const { Policy } = await api.json<{ Policy: string }>('kms', 'TrentService.GetKeyPolicy', { KeyId });
+  const headers = {
+    'content-type': 'application/x-amz-json-1.1',
+    'x-amz-target': 'TrentService.PutKeyPolicy',
+    'x-lockholm-replaces': hash('sha256', Policy, 'base64'),
+  };
+  const replace = (name: string) => {
+    const body = JSON.stringify({ KeyId, Policy: Policy.replace('Enable IAM', name) });
+    return inConsole(root)
+      .request('kms', '/', { method: 'POST', headers, body })
+      .then(
+        () => 'saved',
+        (error) => JSON.parse(error.message).__type,
+      );
+  };
+  const outcomes = await Promise.all(['a', 'b', 'c'].map(replace));
+  assert.deepEqual(outcomes.sort(), ['ConflictException', 'ConflictException', 'saved']);
+});
+
+test('a session uses no KMS key directly, and reaches no key to a volume, and no way to a root access key', async () => {
   const { json } = inConsole(await redeem(await createLink(root)));
   for (const name of ['Decrypt', 'ReEncrypt', 'GenerateDataKey', 'Sign', 'CreateCustomKeyStore'])
     await assert.rejects(json('kms', `TrentService.${name}`), NOT_SERVED, name);

@@ -43,3 +43,9 @@ test("a browser at the API's root is pointed to the console, and no other client
   ])
     assert.equal(other, undefined);
 });
+
+test('only console-url, which custodians approve, can put a host name into sign-in links', () => {
+  const named = { consoleListen: 'console.example.com:4567', tls: 'auto' };
+  assert.throws(load(named), /with a host name, also set console-url/);
+  load({ ...named, consoleUrl: 'https://console.example.com:4567' })();
+});

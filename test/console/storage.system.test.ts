@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
+import { hash, randomBytes } from 'node:crypto';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import type { KeyMetadata } from '../../src/core/shapes/kms.ts';
@@ -92,6 +93,53 @@ test('a bucket is created with a key, and shows the key of each object but never
   await link(page, 'Buckets').click();
   await link(row(page, 'twin'), 'payroll').waitFor();
   await checkPage(page, 'buckets');
+});
+
+test('files are uploaded and downloaded unchanged, and nothing is replaced unasked or left half sent', async (t) => {
+  await request('s3', '/files', { method: 'PUT' });
+  const rule = `<SSEAlgorithm>aws:kms</SSEAlgorithm><KMSMasterKeyID>${await createKey('files')}</KMSMasterKeyID>`;
+  const body = `<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>${rule}</ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>`;
+  const headers = { 'x-amz-checksum-sha256': hash('sha256', body, 'base64') };
+  await request('s3', '/files?encryption', { method: 'PUT', headers, body });
+  await put('/files/page.html');
+  const files = { 'page.html': Buffer.from(HOSTILE), 'two parts+.bin': randomBytes(8 * 1024 ** 2 + 1) };
+  const page = await open(t, '/buckets/files');
+  const dialog = page.getByRole('dialog');
+  async function upload(name: keyof typeof files): Promise<void> {
+    writeFileSync(join(folder, name), files[name]);
+    await openDialog(page, 'Upload');
+    await dialog.locator('input[type=file]').setInputFiles(join(folder, name));
+    await button(dialog, 'Upload').click();
+  }
+  await upload('page.html');
+  await sees(dialog, 'page.html exists already.');
+  assert.equal(await request('s3', '/files/page.html'), 'the content');
+  await dialog.getByRole('checkbox').check();
+  await submit(dialog, 'Upload');
+
+  // The second part is never answered.
+  await page.route(/partNumber=2/, () => undefined);
+  await upload('two parts+.bin');
+  await sees(dialog, '99%');
+  await checkPage(page, 'upload');
+  await Promise.all([
+    page.waitForResponse((response) => response.request().method() === 'DELETE'),
+    submit(dialog, 'Cancel'),
+  ]);
+  assert.doesNotMatch(await request('s3', '/files?uploads'), /<Upload>/);
+  await page.unrouteAll();
+  await upload('two parts+.bin');
+
+  await dialog.waitFor({ state: 'detached' });
+  for (const [name, content] of Object.entries(files)) {
+    await link(row(page, name), 'files').waitFor();
+    await row(page, name).getByRole('radio').check();
+    await openDialog(page, 'Download');
+    if (name === 'page.html') await checkPage(page, 'download');
+    const [saved] = await Promise.all([page.waitForEvent('download'), submit(dialog, 'Download')]);
+    assert.equal(saved.suggestedFilename(), name);
+    assert.ok(readFileSync(await saved.path()).equals(content));
+  }
 });
 
 test('editing the default encryption keeps the settings that the form does not show', async (t) => {

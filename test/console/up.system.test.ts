@@ -1,6 +1,6 @@
 /** What `npm run up` prints and builds for the console. */
 import assert from 'node:assert/strict';
-import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import { type ChildProcessWithoutNullStreams, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -43,12 +43,17 @@ function serve(t: TestContext, command: readonly string[], hasTerminal: boolean)
   return outputUntil(child, /#sign-in=\S+\s|lockholm console/);
 }
 
-test('on a terminal, npm run up prints a link that signs in', async (t) => {
+test('on a terminal, npm run up prints a link that signs in, and a line after which lockholm runs anywhere', async (t) => {
   const output = await serve(t, up, true);
   const [, endpoint = '', accessKeyId = '', secretAccessKey = ''] =
     /(http:[^ ]+)\/us-east-1\/#sign-in=(\w+)\.(\S+)/.exec(output) ?? assert.fail(output);
   const link = { accessKeyId, secretAccessKey, sessionToken: 'console' };
   await apiOf({ endpoint }, link).json('lockholm', 'Lockholm.RedeemSignInLink');
+
+  const { exports } = (await (await fetch(`${endpoint}/console.json`)).json()) as { exports: string };
+  assert.ok(output.includes(exports));
+  const shell = { cwd: '/', env: { PATH: '/usr/bin:/bin', HOME: data }, stdio: 'pipe' } as const;
+  assert.match(String(execFileSync('sh', ['-c', `${exports}\nlockholm console`], shell)), /#sign-in=/);
 });
 
 for (const [name, command, hasTerminal] of [

@@ -7,12 +7,12 @@ import { iam } from '../api/iam.ts';
 import { useCall } from '../api/queries.ts';
 import { Loaded } from '../components/loaded.tsx';
 import { Page } from '../components/page.tsx';
-import { ResourceTable } from '../components/resource-table.tsx';
-import { createdColumn } from './columns.tsx';
+import { AccessKeys } from './access-keys.tsx';
 import { useIamList } from './iam-list.ts';
 import { GroupTable, UserTable } from './lists.tsx';
 import { AttachedPolicies, InlinePolicies, PolicyDocument } from './policies.tsx';
 import { Summary } from './summary.tsx';
+import { PolicyActions } from './user-dialogs.tsx';
 
 export function UserPage() {
   const { name: UserName = '' } = useParams();
@@ -21,7 +21,9 @@ export function UserPage() {
       <Loaded query={useCall(iam, 'GetUser', { UserName })}>{({ User }) => <Summary of={User} />}</Loaded>
       <AttachedPolicies
         list={useIamList('ListAttachedUserPolicies', { UserName }, (page) => page.AttachedPolicies)}
+        actions={([selected]) => <PolicyActions UserName={UserName} selected={selected} />}
       />
+      <AccessKeys UserName={UserName} />
       <InlinePolicies
         owner={`user/${UserName}`}
         list={useIamList('ListUserPolicies', { UserName }, ({ PolicyNames }) => PolicyNames)}
@@ -30,17 +32,6 @@ export function UserPage() {
       <GroupTable
         list={useIamList('ListGroupsForUser', { UserName }, ({ Groups }) => Groups)}
         empty="This user is in no group."
-      />
-      <ResourceTable
-        title="Access keys"
-        list={useIamList('ListAccessKeys', { UserName }, ({ AccessKeyMetadata }) => AccessKeyMetadata)}
-        idOf={({ AccessKeyId = '' }) => AccessKeyId}
-        columns={[
-          { header: 'Access key ID', value: ({ AccessKeyId }) => AccessKeyId },
-          { header: 'Status', value: ({ Status }) => Status },
-          createdColumn,
-        ]}
-        empty="This user has no access key."
       />
     </Page>
   );

@@ -1,9 +1,11 @@
 import type { Group, Policy, Role, User } from '../api/iam.ts';
 import type { List } from '../api/queries.ts';
+import { DialogButton } from '../components/dialogs.tsx';
 import { Page } from '../components/page.tsx';
 import { ResourceTable } from '../components/resource-table.tsx';
 import { createdColumn, nameColumn } from './columns.tsx';
 import { useIamList } from './iam-list.ts';
+import { CreateUser } from './user-dialogs.tsx';
 
 const READ_ONLY = 'To change them, use the aws command or Terraform.';
 
@@ -36,11 +38,12 @@ export const GroupTable = ({ list, empty }: { readonly list: List<Group>; readon
 );
 
 export const UsersPage = () => (
-  <Page title="Users" description={`Users sign requests with access keys. ${READ_ONLY}`}>
-    <UserTable
-      list={useIamList('ListUsers', {}, ({ Users }) => Users)}
-      empty="This account has no users. To create one: aws iam create-user --user-name NAME"
-    />
+  <Page
+    title="Users"
+    description="Users sign requests with access keys."
+    actions={<DialogButton text="Create user">{(onClose) => <CreateUser onClose={onClose} />}</DialogButton>}
+  >
+    <UserTable list={useIamList('ListUsers', {}, ({ Users }) => Users)} empty="This account has no users." />
   </Page>
 );
 

@@ -10,7 +10,7 @@ import { CodeBlock } from '../components/code.tsx';
 import { Link } from '../components/link.tsx';
 import { Loaded } from '../components/loaded.tsx';
 import { Page } from '../components/page.tsx';
-import { ResourceTable } from '../components/resource-table.tsx';
+import { ResourceTable, type ResourceTableProps } from '../components/resource-table.tsx';
 import { type Kind, nameColumn, pathOf } from './columns.tsx';
 import { useIamList } from './iam-list.ts';
 import { Summary } from './summary.tsx';
@@ -20,10 +20,14 @@ export const PolicyDocument = ({ encoded = '{}' }: { readonly encoded: string | 
   <CodeBlock name="policy">{JSON.stringify(JSON.parse(decodeURIComponent(encoded)), null, 2)}</CodeBlock>
 );
 
-export const AttachedPolicies = ({ list }: { readonly list: List<AttachedPolicy> }) => (
+export const AttachedPolicies = ({
+  list,
+  actions,
+}: Pick<ResourceTableProps<AttachedPolicy>, 'list' | 'actions'>) => (
   <ResourceTable
     title="Attached policies"
     list={list}
+    {...(actions && { actions, selectionType: 'single' })}
     idOf={({ PolicyArn = '' }) => PolicyArn}
     columns={[
       nameColumn<AttachedPolicy>(

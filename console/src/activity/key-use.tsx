@@ -10,7 +10,7 @@ import { Page } from '../components/page.tsx';
 import { type Column, ResourceTable } from '../components/resource-table.tsx';
 import { Time } from '../components/time.tsx';
 import { Filters, HOUR_MS, type Range, useFilters } from './filters.tsx';
-import { Caller, Text } from './log.tsx';
+import { Caller, originInWords, Text } from './log.tsx';
 
 /** Loads the counts of all pages, so that no total is shown too low. */
 function useCounts(grouping: Pick<CountEventsRequest, 'Period' | 'ByCaller'>) {
@@ -45,7 +45,7 @@ const columns: readonly Column<EventCount>[] = [
   { header: 'Caller', value: ({ Principal }) => Principal, cell: (count) => <Caller {...count} /> },
   { header: 'Operation', value: ({ Name, ErrorCode }) => (ErrorCode ? `${Name} (${ErrorCode})` : Name) },
   { header: 'Calls', value: ({ Count }) => Count, cell: ({ Count }) => Count.toLocaleString('en') },
-  { header: 'Address', value: ({ SourceIPAddress }) => SourceIPAddress },
+  { header: 'Address', value: ({ SourceIPAddress }) => originInWords(SourceIPAddress) },
   {
     header: 'Last call',
     value: ({ Last }) => Last,

@@ -1,8 +1,10 @@
 import Box from '@cloudscape-design/components/box';
 import Button from '@cloudscape-design/components/button';
+import ExpandableSection from '@cloudscape-design/components/expandable-section';
 import Modal from '@cloudscape-design/components/modal';
 import StatusIndicator from '@cloudscape-design/components/status-indicator';
 import { type ReactNode, useState } from 'react';
+import { addressInWords, INTERNAL_ADDRESS } from '../../../src/core/source-address.ts';
 import { type EventCount, type LogEvent, lockholm } from '../api/lockholm.ts';
 import { useList } from '../api/queries.ts';
 import { CodeBlock } from '../components/code.tsx';
@@ -17,6 +19,10 @@ export const Text = ({ children }: { readonly children: ReactNode }) => (
   <span className="activity-text">{children || '-'}</span>
 );
 
+/** Returns a caller or an address for a reader. In records, this server's services have the names of AWS's. */
+export const originInWords = (name = ''): string =>
+  addressInWords(name).replace(/^([a-z0-9]+)\.amazonaws\.com$/, '$1 (this server)');
+
 /** A caller of the same account is shown by its name, with a mark if the operator created its access key. */
 export function Caller({
   Principal = '',
@@ -24,7 +30,7 @@ export function Caller({
 }: Pick<EventCount, 'Principal' | 'OperatorCredential'>) {
   return (
     <>
-      <Text>{Principal.replace(/^arn:aws:(?:iam|sts)::[0-9]+:/, '')}</Text>
+      <Text>{originInWords(Principal).replace(/^arn:aws:(?:iam|sts)::[0-9]+:/, '')}</Text>
       {OperatorCredential && <Box variant="small">via a key from the operator</Box>}
     </>
   );
@@ -54,7 +60,7 @@ const columns: readonly Column<LogEvent>[] = [
       </StatusIndicator>
     ),
   },
-  { header: 'Address', cell: ({ SourceIPAddress }) => SourceIPAddress },
+  { header: 'Address', cell: ({ SourceIPAddress }) => originInWords(SourceIPAddress) },
 ];
 
 export function LogPage() {
@@ -98,9 +104,23 @@ export function LogPage() {
           closeAriaLabel="Close"
           onDismiss={() => open(undefined)}
         >
-          <CodeBlock name="record">{JSON.stringify(JSON.parse(opened.Record), null, 2)}</CodeBlock>
+          <EventRecord event={opened} />
         </Modal>
       )}
     </Page>
+  );
+}
+
+/** A record is evidence, so its words are explained and never replaced. */
+function EventRecord({ event }: { readonly event: LogEvent }) {
+  const record = <CodeBlock name="record">{JSON.stringify(JSON.parse(event.Record), null, 2)}</CodeBlock>;
+  if (event.SourceIPAddress !== INTERNAL_ADDRESS) return record;
+  return (
+    <>
+      <Box variant="p">
+        This server did this itself. The record calls it AWS only because tools for CloudTrail expect that.
+      </Box>
+      <ExpandableSection headerText="Record in CloudTrail's format">{record}</ExpandableSection>
+    </>
   );
 }

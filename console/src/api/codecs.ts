@@ -111,3 +111,9 @@ export function fromXml(shape: Shape, element: Element, dialect: Dialect): unkno
       );
   }
 }
+
+/** Resolves with the hash in base64. */
+export async function sha256(content: string | ArrayBuffer): Promise<string> {
+  const bytes = typeof content === 'string' ? new TextEncoder().encode(content) : content;
+  return toBase64(new Uint8Array(await crypto.subtle.digest('SHA-256', bytes)));
+}

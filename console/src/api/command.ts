@@ -2,6 +2,7 @@
 import { quoteLinesForShell as quote } from '../../../src/core/printable.ts';
 import { isSensitive, type StructureShape } from '../../../src/core/shape.ts';
 import { membersOf, toJson } from './codecs.ts';
+import { server } from './server.ts';
 import { region } from './session.ts';
 
 export { quote };
@@ -30,6 +31,9 @@ export const kebabCase = (name: string): string =>
 /** `lockholmCommand('key-store connect', name)`. The chosen Region is added. */
 export const lockholmCommand = (command: string, argument: string): string =>
   `lockholm ${command} --region ${quote(region.get())} ${argument.startsWith('-') ? '-- ' : ''}${quote(argument)}`;
+
+/** Precedes `lockholm` commands with the line that puts a clone's program on the path, if the server runs from one. */
+export const runnable = (commands: string): string => [server.exports ?? [], commands].flat().join('\n');
 
 /** The `aws` command replaces such a value with the content of that file or URL, except inside JSON. */
 const isExpanded = (value: unknown): boolean =>

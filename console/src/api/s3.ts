@@ -1,7 +1,8 @@
-/** S3's REST API, for bucket settings and listings. The console's listener refuses to carry the content of objects. */
-import { toBase64 } from './codecs.ts';
+/** S3's REST API. */
+import { sha256 } from './codecs.ts';
+import { ApiError } from './error.ts';
 import { type CallOptions, send } from './transport.ts';
-import { parseXml, writeXml, type XmlValue } from './xml.ts';
+import { childText, parseXml, writeXml, type XmlValue } from './xml.ts';
 
 export { children, childText } from './xml.ts';
 
@@ -12,8 +13,8 @@ export interface S3Request {
   /** A subresource has an empty value: `{ encryption: '' }`. */
   readonly query?: Readonly<Record<string, string | undefined>>;
   readonly headers?: Readonly<Record<string, string>>;
-  /** A text such as a policy, or the root element and content of an XML document. */
-  readonly body?: string | readonly [root: string, content: XmlValue];
+  /** A text such as a policy, bytes, or the root element and content of an XML document. */
+  readonly body?: string | ArrayBuffer | readonly [root: string, content: XmlValue];
 }
 
 export interface S3Response {
@@ -25,19 +26,27 @@ export interface S3Response {
 
 /** Rejects with ApiError. A request for a bucket must be signed for the bucket's Region. */
 export async function s3(request: S3Request, options?: CallOptions): Promise<S3Response> {
+  const response = await sendToS3(request, options);
+  const text = await response.text();
+  const xml = text.startsWith('<') ? parseXml(text) : undefined;
+  // A long operation can fail after its status 200 was sent.
+  if (xml?.localName === 'Error')
+    throw new ApiError(childText(xml, 'Code') ?? '', childText(xml, 'Message') ?? '', response.status);
+  return { headers: response.headers, text, xml };
+}
+
+/** Like `s3`, but leaves the response unread. The content of an object MUST NOT be parsed. */
+export async function sendToS3(request: S3Request, options?: CallOptions): Promise<Response> {
   const { method, headers = {}, body } = request;
-  const content = typeof body === 'object' ? writeXml(...body) : body;
-  const checksum = content !== undefined && { 'x-amz-checksum-sha256': await sha256(content) };
-  const response = await send(
+  const content = typeof body !== 'object' || body instanceof ArrayBuffer ? body : writeXml(...body);
+  // In the POST that completes an upload, this header would be the checksum of the whole object.
+  const checksum = method === 'PUT' &&
+    content !== undefined && { 'x-amz-checksum-sha256': await sha256(content) };
+  return send(
     { service: 's3', method, path: pathOf(request), headers: { ...checksum, ...headers }, body: content },
     options,
   );
-  const text = await response.text();
-  return { headers: response.headers, text, xml: text.startsWith('<') ? parseXml(text) : undefined };
 }
-
-const sha256 = async (text: string): Promise<string> =>
-  toBase64(new Uint8Array(await crypto.subtle.digest('SHA-256', new TextEncoder().encode(text))));
 
 function pathOf({ bucket = '', key, query = {} }: S3Request): string {
   const segments = [bucket, ...(key?.split('/') ?? [])];

@@ -11,13 +11,15 @@ export interface WireRequest {
   /** Encoded, with its query. */
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
-  readonly body?: string | undefined;
+  readonly body?: string | ArrayBuffer | undefined;
 }
 
 export interface CallOptions {
   /** Default: the Region that the user has chosen. */
   readonly region?: string | undefined;
   readonly signal?: AbortSignal | undefined;
+  /** Added to those of the request. */
+  readonly headers?: Readonly<Record<string, string>>;
   /** Replaces the credentials of the session, while signing in. `none` sends the request unsigned. */
   readonly credentials?: Credentials | 'none';
 }
@@ -39,9 +41,14 @@ export async function send(request: WireRequest, options: CallOptions = {}): Pro
 async function sendAs(
   credentials: Credentials | 'none',
   { service, method, path, headers, body }: WireRequest,
-  { region, signal }: CallOptions & { readonly region: string },
+  { region, signal, headers: added }: CallOptions & { readonly region: string },
 ): Promise<Response> {
-  const plain = { url: location.origin + path, method, headers, body: body ?? null };
+  const plain = {
+    url: location.origin + path,
+    method,
+    headers: { ...headers, ...added },
+    body: body ?? null,
+  };
   const signed =
     credentials === 'none'
       ? plain

@@ -4,19 +4,19 @@ import Input from '@cloudscape-design/components/input';
 import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useSearchParams } from 'react-router';
-import { awsCommand, quote } from '../api/command.ts';
 import { ApiError } from '../api/error.ts';
 import { type ListPage, useList } from '../api/queries.ts';
 import { children, childText, s3 } from '../api/s3.ts';
 import { custodyColumn } from '../components/custody-link.tsx';
 import { Actions } from '../components/details.tsx';
-import { CommandButton } from '../components/dialogs.tsx';
+import { DialogButton } from '../components/dialogs.tsx';
 import { Link } from '../components/link.tsx';
 import { ResourceTable } from '../components/resource-table.tsx';
 import { sizeInWords } from '../components/size.ts';
 import { LoadedCell } from '../components/state.tsx';
 import { timeColumn } from '../components/time.tsx';
 import { EncryptionKey } from './encryption.tsx';
+import { DownloadDialog, UploadDialog } from './transfer-dialogs.tsx';
 
 interface Entry {
   readonly key: string;
@@ -26,7 +26,6 @@ interface Entry {
 }
 
 const PAGE_SIZE = 1000;
-const NO_CONTENT = 'The content of objects never passes through the console. Run this command in a terminal.';
 
 /** Keys are requested in URL encoding, because XML cannot carry all their characters. */
 async function listObjects(
@@ -76,7 +75,6 @@ function ObjectKey({ bucket, name }: { readonly bucket: string; readonly name: s
 }
 
 const folderOf = (prefix: string): string => prefix.slice(0, prefix.lastIndexOf('/') + 1);
-const copyCommand = (from: string, to: string): string => awsCommand('s3', `cp ${quote(from)} ${quote(to)}`);
 
 export function Objects({ bucket }: { readonly bucket: string }) {
   const [search, setSearch] = useSearchParams();
@@ -128,21 +126,20 @@ export function Objects({ bucket }: { readonly bucket: string }) {
       ]}
       actions={([entry]) => (
         <Actions>
-          <CommandButton
-            text="Download"
-            title="Download the object"
-            disabled={entry?.isFolder ?? true}
-            command={copyCommand(`s3://${bucket}/${entry?.key}`, 'FILE')}
-          >
-            {NO_CONTENT}
-          </CommandButton>
-          <CommandButton
-            text="Upload"
-            title="Upload a file"
-            command={copyCommand('FILE', `s3://${bucket}/${folder}`)}
-          >
-            {NO_CONTENT}
-          </CommandButton>
+          <DialogButton text="Download" disabled={entry?.isFolder ?? true}>
+            {(onClose) =>
+              entry && (
+                <DownloadDialog
+                  object={{ bucket, key: entry.key }}
+                  size={entry.size ?? 0}
+                  onClose={onClose}
+                />
+              )
+            }
+          </DialogButton>
+          <DialogButton text="Upload">
+            {(onClose) => <UploadDialog bucket={bucket} folder={folder} onClose={onClose} />}
+          </DialogButton>
         </Actions>
       )}
       empty={prefix === '' ? 'This bucket has no current objects.' : 'No object has this prefix.'}

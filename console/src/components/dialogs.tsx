@@ -6,6 +6,7 @@ import { type ReactNode, useState } from 'react';
 import { useNavigate } from 'react-router';
 import type { InputOf, Model, NameIn } from '../../../src/core/shapes/operation-model.ts';
 import type { Client } from '../api/client.ts';
+import { runnable } from '../api/command.ts';
 import { CodeBlock } from './code.tsx';
 import { type ActionFormProps, ActionModal } from './form.tsx';
 import { notify } from './notifications.tsx';
@@ -60,7 +61,7 @@ export const ConfirmButton = ({
   </DialogButton>
 );
 
-/** A task that the browser must not do, because it involves a secret or the content of data. `children` says why. */
+/** A task that the browser must not do, because it involves a secret. `children` says why. */
 export const CommandButton = ({
   title,
   command,
@@ -72,7 +73,7 @@ export const CommandButton = ({
       <Modal visible header={title} onDismiss={onClose}>
         <SpaceBetween size="m">
           <div>{children}</div>
-          <CodeBlock name="command">{command}</CodeBlock>
+          <CodeBlock name="command">{runnable(command)}</CodeBlock>
         </SpaceBetween>
       </Modal>
     )}

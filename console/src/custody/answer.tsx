@@ -7,6 +7,7 @@ import SegmentedControl from '@cloudscape-design/components/segmented-control';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { type ReactNode, useState } from 'react';
 import type { AskCustodyResponse, Question } from '../api/lockholm.ts';
+import { server } from '../api/server.ts';
 import { PathDiagram, Steps } from './diagram.tsx';
 import { Sentences, type Tone } from './verdict.tsx';
 
@@ -101,10 +102,13 @@ export function Proof({ answer: { Diagrams = [], Notes }, tone }: AnswerProps) {
   );
 }
 
+const withExports = (step: string) =>
+  server.exports && step.startsWith('lockholm ') ? [server.exports, step] : [step];
+
 /** The server writes commands in lower case, and work by hand as sentences. */
 export const StepList = ({ steps }: { readonly steps: readonly string[] }) => (
   <ol className="advice">
-    {[...new Set(steps)].map((step) => (
+    {[...new Set(steps.flatMap(withExports))].map((step) => (
       <li key={step}>
         {/^[A-Z]/.test(step) ? (
           step

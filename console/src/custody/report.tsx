@@ -17,7 +17,16 @@ import { AnswerPanel } from './answer.tsx';
 import { useCustody, useFindingPages } from './queries.ts';
 import { parents } from './question.ts';
 import { readerOf, useAccount } from './subjects.tsx';
-import { Assumptions, capitalize, Legend, Palette, Sentences, Verdict, Warnings } from './verdict.tsx';
+import {
+  Assumptions,
+  capitalize,
+  Legend,
+  Palette,
+  RowVerdicts,
+  Sentences,
+  Verdict,
+  Warnings,
+} from './verdict.tsx';
 import { WayTable } from './ways.tsx';
 import './report.css';
 
@@ -73,6 +82,7 @@ function Report({ comparison, pages, time }: ReportProps) {
         <th scope="row">
           <strong>{namesOf(same.map(({ Label }) => Label))}</strong>
           <span className="small">{capitalize(first.About)}</span>
+          <RowVerdicts all={first.Readers} />
         </th>
         {parties.map(({ Actor }) => {
           const reader = readerOf(first, Actor);
@@ -85,7 +95,7 @@ function Report({ comparison, pages, time }: ReportProps) {
       </tr>
     ));
   return (
-    <article className="custody-report">
+    <article className="custody-report by-party">
       <Palette>
         <header>
           <h2>Can they read your data without you?</h2>

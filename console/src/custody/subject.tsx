@@ -6,7 +6,7 @@ import Header from '@cloudscape-design/components/header';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import Toggle from '@cloudscape-design/components/toggle';
 import { useRef } from 'react';
-import { quote } from '../api/command.ts';
+import { quote, runnable } from '../api/command.ts';
 import { hasCode } from '../api/error.ts';
 import type { DescribeCustodyResponse } from '../api/lockholm.ts';
 import { CodeBlock } from '../components/code.tsx';
@@ -120,7 +120,7 @@ function Explorer({ today }: { readonly today: DescribeCustodyResponse }) {
           <Assumptions more={[]} />
         </ExpandableSection>
         <ExpandableSection headerText="Equivalent command">
-          <CodeBlock name="command">{commandOf({ ...question, who })}</CodeBlock>
+          <CodeBlock name="command">{runnable(commandOf({ ...question, who }))}</CodeBlock>
         </ExpandableSection>
       </Container>
     </Palette>

@@ -16,7 +16,7 @@ import { type Column, ResourceTable } from '../components/resource-table.tsx';
 import { FindingItem, FirstStep, mergeFindings } from './findings.tsx';
 import { useFindingPages } from './queries.ts';
 import { custodyPath, useQuestion } from './question.ts';
-import { capitalize, Palette, Sentences, Verdict, Warnings } from './verdict.tsx';
+import { capitalize, Palette, RowVerdicts, Sentences, Verdict, Warnings } from './verdict.tsx';
 
 const MAX_OMITTED = 20;
 
@@ -44,10 +44,11 @@ const columnsOf = (parties: readonly Reader[]): readonly Column<CustodySubject>[
   {
     header: 'Name',
     value: ({ Label, Name, About }) => `${Label} ${Name} ${About}`,
-    cell: ({ Label, Name, About }) => (
+    cell: ({ Label, Name, About, Readers }) => (
       <>
         <Link to={custodyPath({ subject: Name })}>{Label}</Link>
         <span className="about small">{capitalize(About)}</span>
+        <RowVerdicts all={Readers} />
       </>
     ),
   },
@@ -111,14 +112,16 @@ export function SubjectsPage() {
           </Alert>
         )}
         {first && isComplete && <FirstStep finding={first} labels={labels} others={others} />}
-        <ResourceTable
-          title="Keys and data"
-          description="Of all Regions."
-          list={{ ...pages, items: subjects, isPending: subjects.length === 0 && pages.isFetching }}
-          idOf={({ Name }) => Name}
-          columns={columns}
-          empty="This account has no keys, and no stored data."
-        />
+        <div className="by-party">
+          <ResourceTable
+            title="Keys and data"
+            description="Of all Regions."
+            list={{ ...pages, items: subjects, isPending: subjects.length === 0 && pages.isFetching }}
+            idOf={({ Name }) => Name}
+            columns={columns}
+            empty="This account has no keys, and no stored data."
+          />
+        </div>
         {first && (
           <Container
             header={

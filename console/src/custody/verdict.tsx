@@ -43,6 +43,24 @@ export const Verdict = ({ rating: { Level, Answer }, tone = Level }: VerdictProp
   </span>
 );
 
+/** The answers of one row. On a narrow screen, they replace the parties' columns of a table within `.by-party`. */
+export const RowVerdicts = ({
+  all,
+}: {
+  readonly all: readonly Pick<Reader, 'Name' | 'Level' | 'Answer'>[];
+}) => (
+  <dl className="row-verdicts">
+    {all.map((reader) => (
+      <div key={reader.Name}>
+        <dt>{reader.Name}</dt>
+        <dd>
+          <Verdict rating={reader} />
+        </dd>
+      </div>
+    ))}
+  </dl>
+);
+
 /** Defines the levels, from worst to best. */
 export const Legend = () => (
   <dl className="legend">

@@ -4,7 +4,7 @@ import { rowSpanOf } from '../../../src/core/levels.ts';
 import type { CompareEncryptionResponse, EncryptionWay, WayId } from '../api/lockholm.ts';
 import { Link } from '../components/link.tsx';
 import { StepList } from './answer.tsx';
-import { Verdict } from './verdict.tsx';
+import { RowVerdicts, Verdict } from './verdict.tsx';
 import './ways.css';
 
 const dollars = new Intl.NumberFormat('en', {
@@ -60,6 +60,11 @@ export function WayTable({ comparison: { Parties, Ways }, choice }: WayTableProp
             <th scope="row">
               <strong>{choice ? <WayStart way={way} /> : way.Name}</strong>
               <Line text={way.About} price={dollars.format(way.MonthlyCents / 100)} />
+              {!choice && (
+                <RowVerdicts
+                  all={way.Ratings.map((rating, i) => ({ ...rating, Name: Parties[i]?.Name ?? '' }))}
+                />
+              )}
             </th>
             {way.Ratings.map((rating, column) => {
               const span = rowSpanOf(Ways, row, column);

@@ -12,6 +12,7 @@ import { type Column, ResourceTable } from '../components/resource-table.tsx';
 import { inWords, isChanging, State } from '../components/state.tsx';
 import { Time, timeColumn } from '../components/time.tsx';
 import { Backups } from './backups.tsx';
+import { StoreKeys, TransferredKeys, UserKeys } from './cluster-keys.tsx';
 import { Cost } from './cost.tsx';
 import { ClusterLink, CreateStoreButton, KeyStoreTable } from './key-stores.tsx';
 import { useKeyStores } from './queries.ts';
@@ -104,6 +105,7 @@ export function ClusterPage() {
 function ClusterParts({ cluster, members }: { readonly cluster: Cluster; readonly members: List<Hsm> }) {
   const { ClusterId = '', TagList = [] } = cluster;
   const stores = useKeyStores();
+  const ownStores = stores.items.filter((store) => store.CloudHsmClusterId === ClusterId);
   return (
     <SpaceBetween size="l">
       <Details
@@ -118,6 +120,11 @@ function ClusterParts({ cluster, members }: { readonly cluster: Cluster; readonl
           Tags: TagList.map(({ Key, Value }) => `${Key} = ${Value}`).join(', '),
         }}
       />
+      {ownStores.map(({ CustomKeyStoreId: id = '' }) => (
+        <StoreKeys key={id} storeId={id} />
+      ))}
+      <TransferredKeys clusterId={ClusterId} />
+      <UserKeys clusterId={ClusterId} />
       <Cost clusterId={ClusterId} />
       <ResourceTable
         title="HSMs"
@@ -132,10 +139,7 @@ function ClusterParts({ cluster, members }: { readonly cluster: Cluster; readonl
         ]}
         empty="This cluster has no HSMs."
       />
-      <KeyStoreTable
-        list={{ ...stores, items: stores.items.filter((store) => store.CloudHsmClusterId === ClusterId) }}
-        empty="No key store uses this cluster."
-      />
+      <KeyStoreTable list={{ ...stores, items: ownStores }} empty="No key store uses this cluster." />
       <Backups clusterId={ClusterId} />
     </SpaceBetween>
   );

@@ -1,7 +1,7 @@
 import Alert from '@cloudscape-design/components/alert';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { useParams } from 'react-router';
-import { lockholmCommand, quote } from '../api/command.ts';
+import { lockholmCommand, quote, runnable } from '../api/command.ts';
 import { type CustomKeyStoresListEntry, kms } from '../api/kms.ts';
 import { type List, useCall, usePolling } from '../api/queries.ts';
 import { CodeBlock } from '../components/code.tsx';
@@ -142,7 +142,7 @@ function StoreActions({ store }: { readonly store: Store }) {
               To connect it again you need this command, and the password of an HSM administrator. Without
               that password, the data is lost.
             </div>
-            <CodeBlock name="connect command">{connect}</CodeBlock>
+            <CodeBlock name="connect command">{runnable(connect)}</CodeBlock>
           </SpaceBetween>
         </ConfirmButton>
       )}

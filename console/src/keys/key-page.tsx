@@ -20,6 +20,7 @@ import { Grants } from './grants.tsx';
 import { type KeyProps, origins, shortAlias, useAliases, useKey } from './key.tsx';
 import { LifecycleButtons } from './lifecycle.tsx';
 import { ImportedMaterial } from './material.tsx';
+import { KeyMembers } from './members.tsx';
 import { KeyPolicy } from './policy.tsx';
 import { Rotation } from './rotation.tsx';
 import { Tags } from './tags.tsx';
@@ -68,6 +69,11 @@ function tabsOf(metadata: KeyMetadata): readonly Tab[] {
       id: 'material',
       label: 'Key material',
       content: <ImportedMaterial metadata={metadata} />,
+    },
+    KeyManager === 'CUSTOMER' && {
+      id: 'members',
+      label: 'Administrators and users',
+      content: <KeyMembers metadata={metadata} />,
     },
     { id: 'policy', label: 'Key policy', content: <KeyPolicy metadata={metadata} /> },
     { id: 'data', label: 'Dependent data', content: <DependentsTab metadata={metadata} /> },

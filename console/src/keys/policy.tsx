@@ -4,15 +4,31 @@ import FormField from '@cloudscape-design/components/form-field';
 import Header from '@cloudscape-design/components/header';
 import Textarea from '@cloudscape-design/components/textarea';
 import { useRef, useState } from 'react';
+import { sha256 } from '../api/codecs.ts';
+import { hasCode } from '../api/error.ts';
 import { kms } from '../api/kms.ts';
 import { useCall } from '../api/queries.ts';
 import { CodeBlock } from '../components/code.tsx';
-import { calling, type DialogProps } from '../components/dialogs.tsx';
+import type { DialogProps } from '../components/dialogs.tsx';
 import { ActionForm } from '../components/form.tsx';
 import { Loaded } from '../components/loaded.tsx';
+import { notify } from '../components/notifications.tsx';
 import type { KeyProps } from './key.tsx';
 
-const PolicyName = 'default';
+export const PolicyName = 'default';
+
+/** Saves a policy if the key still has `base`, as GetKeyPolicy returned it. Resolves with false if it has another. */
+export async function replacePolicy(KeyId: string, base: string, Policy: string): Promise<boolean> {
+  const headers = { 'x-lockholm-replaces': await sha256(base) };
+  try {
+    await kms.call('PutKeyPolicy', { KeyId, PolicyName, Policy }, { headers });
+  } catch (error) {
+    if (hasCode(error, 'ConflictException')) return false;
+    throw error;
+  }
+  notify('The key policy was saved.');
+  return true;
+}
 
 export function KeyPolicy({ metadata }: KeyProps) {
   const query = useCall(kms, 'GetKeyPolicy', { KeyId: metadata.KeyId, PolicyName });
@@ -62,23 +78,15 @@ function Editor({
 }: KeyProps & DialogProps & { readonly stored: string }) {
   const [Policy, setPolicy] = useState(() => indent(stored));
   const base = useRef(stored);
-  const { command, onSubmit } = calling(
-    kms,
-    'PutKeyPolicy',
-    { KeyId, PolicyName, Policy },
-    'The key policy was saved.',
-  );
+  const command = kms.command('PutKeyPolicy', { KeyId, PolicyName, Policy });
 
-  // PutKeyPolicy has no condition. This check leaves a short race, but catches changes made while the user was typing.
   async function save(): Promise<void> {
-    const { Policy: current = '' } = await kms.call('GetKeyPolicy', { KeyId, PolicyName });
-    if (current !== base.current) {
-      base.current = current;
+    if (!(await replacePolicy(KeyId, base.current, Policy))) {
+      base.current = (await kms.call('GetKeyPolicy', { KeyId, PolicyName })).Policy ?? '';
       throw new Error(
         'The policy was changed while you were editing it. Cancel to see that change, or save again to overwrite it.',
       );
     }
-    await onSubmit();
     onClose();
   }
 

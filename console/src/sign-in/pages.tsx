@@ -10,9 +10,11 @@ import Modal from '@cloudscape-design/components/modal';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { type ReactNode, useState } from 'react';
 import type { OidcConfig } from '../../../src/server/console/config.ts';
+import { runnable } from '../api/command.ts';
 import { server } from '../api/server.ts';
 import { cancelRenewal, useIdentity } from '../api/session.ts';
 import { useStore } from '../api/store.ts';
+import { CodeBlock } from '../components/code.tsx';
 import { ErrorAlert } from '../components/error-alert.tsx';
 import { signInByOidc } from './oidc.ts';
 import { signIn, signOut } from './sign-in.ts';
@@ -64,9 +66,9 @@ function SignInMethods() {
           With a link
         </Box>
         <Box variant="p">
-          Run <Box variant="code">lockholm console</Box> and open its link in a new tab. Your secret key stays
-          out of the browser.
+          Run this command, and open its link in a new tab. Your secret key stays out of the browser.
         </Box>
+        <CodeBlock name="command">{runnable('lockholm console')}</CodeBlock>
       </section>
       <AccessKeyForm />
     </SpaceBetween>

@@ -1,6 +1,7 @@
 /** Formats an event as one line: time, account, operation, result, resources, caller, address and id. */
 
 import { printable } from '../../core/printable.ts';
+import { addressInWords } from '../../core/source-address.ts';
 import type { EventSummary } from '../../platform/audit/event-summary.ts';
 
 export function eventLine(event: EventSummary): string {
@@ -12,7 +13,7 @@ export function eventLine(event: EventSummary): string {
     event.Name.padEnd(20),
     (event.ErrorCode ?? 'ok').padEnd(4),
     event.Resources.map((arn) => shortArn(arn, event.Region)).join(',') || '-',
-    `${event.Principal} ${event.SourceIPAddress}${mark === undefined ? '' : ` (${mark})`}`,
+    `${event.Principal} ${addressInWords(event.SourceIPAddress)}${mark === undefined ? '' : ` (${mark})`}`,
     event.EventId,
   ];
   return parts.map(printable).join('  ');

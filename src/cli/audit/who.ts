@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import type { EventCount } from '../../core/shapes/lockholm.ts';
+import { addressInWords } from '../../core/source-address.ts';
 import { PERSON_HELP } from '../../custody/person-name.ts';
 import { SUBJECT_HELP } from '../../custody/subject-name.ts';
 import { isOwnerCopy } from '../../platform/audit/contract.ts';
@@ -64,7 +65,7 @@ const cells = (user: User): readonly string[] => [
   user.Principal,
   user.AccessKeyId ?? '-',
   user.AccessKeyName ?? '-',
-  user.SourceIPAddress,
+  addressInWords(user.SourceIPAddress),
   Object.entries(user.Operations)
     .map(([name, count]) => `${name} ${count}`)
     .join(', '),

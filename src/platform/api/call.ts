@@ -24,6 +24,7 @@ export interface CallFacts {
   readonly userAgent: string;
   readonly tlsVersion: string | undefined;
   readonly referer?: string | undefined;
+  readonly replaces?: string | undefined;
   readonly signature?: Signature | undefined;
   readonly stream?: RequestBody | undefined;
   readonly chosenId?: string;
@@ -62,6 +63,7 @@ export class PipelineCall implements Call<RowsChange> {
   readonly userAgent: string;
   readonly tlsVersion: string | undefined;
   readonly referer: string | undefined;
+  readonly replaces: string | undefined;
   readonly signature: Signature | undefined;
   readonly chosenId: string | undefined;
   readonly isInternal: boolean;
@@ -95,6 +97,7 @@ export class PipelineCall implements Call<RowsChange> {
     this.userAgent = facts.userAgent;
     this.tlsVersion = facts.tlsVersion;
     this.referer = facts.referer;
+    this.replaces = facts.replaces;
     this.signature = facts.signature;
     this.chosenId = facts.chosenId;
     this.isInternal = facts.isInternal === true;

@@ -311,6 +311,7 @@ export class Pipeline {
       ...this.#parts.clientOf(head),
       userAgent: head.get('user-agent') ?? '',
       referer: head.get('referer'),
+      replaces: head.get('x-lockholm-replaces'),
       signature,
       stream,
     };

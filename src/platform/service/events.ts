@@ -8,19 +8,17 @@ import type { Caller } from '../../core/call.ts';
 import type { Clock } from '../../core/clock.ts';
 import type { AccountId, AccountRegion } from '../../core/ids.ts';
 import type { JsonObject } from '../../core/json.ts';
+import { INTERNAL_ADDRESS } from '../../core/source-address.ts';
 import type { Ledger } from '../api/ledger.ts';
 import type { EncodedEvent, EventFacts, Journal } from '../audit/contract.ts';
 import type { Rows, RowsChange } from '../database/rows-contract.ts';
-
-/** CloudTrail has this instead of address and user agent for actions of AWS itself. */
-const INTERNAL = 'AWS Internal';
 
 const callerOf = (source: string, account: AccountId): Caller => ({
   type: 'AWSService',
   account,
   arn: source,
   principalId: source,
-  invokedBy: INTERNAL,
+  invokedBy: INTERNAL_ADDRESS,
 });
 
 export interface ServiceEventParts {
@@ -73,8 +71,8 @@ export function serviceEvents(
         region,
         readOnly: false,
         caller: callerOf(source, account),
-        sourceIp: INTERNAL,
-        userAgent: INTERNAL,
+        sourceIp: INTERNAL_ADDRESS,
+        userAgent: INTERNAL_ADDRESS,
         resources,
         uses: [],
         requestParameters: null,

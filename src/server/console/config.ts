@@ -4,6 +4,8 @@ export interface ConsoleConfig {
   readonly regions: readonly string[];
   /** Present if users can sign in by OpenID Connect. */
   readonly oidc?: OidcConfig;
+  /** The shell line that makes `lockholm` run. Present if a clone serves the console to its own machine only. */
+  readonly exports?: string;
 }
 
 export interface OidcConfig {

@@ -1,4 +1,6 @@
 /** The console's listener. It is an origin of its own, so that pages stored in buckets cannot reach into the console. */
+
+import { cloneExports } from '../../core/clone-exports.ts';
 import type { HttpHead } from '../../core/http-head.ts';
 import { isLoopback } from '../../core/loopback.ts';
 import { HttpListener, type ListenerOptions } from '../../platform/api/http/listener.ts';
@@ -32,7 +34,9 @@ export async function startConsole(
   // A server on any free port shares its machine with others, so it takes no fixed port unasked.
   if (consoleListen === 'off' || (consoleListen === null && listen.port === 0)) return undefined;
   const address = consoleListen ?? CONSOLE_ADDRESS;
-  const config = () => configOf(live.current);
+  // The paths of this machine are of no use on another one, and are not published to it.
+  const exports = consoleUrl === null && isLoopback(address.host) && cloneExports(live.current.data);
+  const config = () => ({ ...configOf(live.current), ...(exports && { exports }) });
   const site = new ConsoleSite(config);
   const listener = new HttpListener({
     ...api,

@@ -1,7 +1,7 @@
 /** Narrows the API to what the console's origin may carry (docs/decisions/console.md). */
 import { accessDenied, ServiceError } from '../../core/errors.ts';
 import type { HttpHead } from '../../core/http-head.ts';
-import type { Protocol, Route } from '../../platform/api/protocol.ts';
+import type { Protocol, Reply, Route } from '../../platform/api/protocol.ts';
 import type { BoundOperation } from '../../platform/api/services.ts';
 import type { Authenticator } from '../../platform/auth/authenticator.ts';
 import { CONSOLE_TOKEN } from '../../platform/auth/sigv4/console-keys.ts';
@@ -14,6 +14,16 @@ const isSignedInHeader = (head: HttpHead): boolean =>
 
 const notServed = (what: string): ServiceError =>
   accessDenied(`The console's address does not serve ${what}. Send this request to the API's address.`);
+
+/** The writer of an object chooses its headers. With them, a browser could render, decompress or cache the content. */
+function asDownload({ headers = [], ...reply }: Reply): Reply {
+  const range = headers.filter((_, i) => headers[i - (i % 2)]?.toLowerCase() === 'content-range');
+  return {
+    ...reply,
+    contentType: 'application/octet-stream',
+    headers: [...range, 'Content-Disposition', 'attachment', 'Cache-Control', 'no-store'],
+  };
+}
 
 /** Returns protocols that serve only the operations in each service's `inConsole`, and allow no cross-origin requests. */
 export function consoleProtocols(
@@ -28,9 +38,11 @@ export function consoleProtocols(
   };
   const check = <R extends Route>(route: R | ServiceError, head: HttpHead): R | ServiceError => {
     if (route instanceof ServiceError) return route;
-    if (route.streamed || !isDeclared(route.bound)) return notServed(route.bound.operation.name);
+    if (!isDeclared(route.bound)) return notServed(route.bound.operation.name);
     const isSignIn = route.bound.operation.name === 'AssumeRoleWithWebIdentity' && head.method === 'POST';
-    return isSignedInHeader(head) || isSignIn ? route : notServed('presigned or unsigned requests');
+    if (!isSignedInHeader(head) && !isSignIn) return notServed('presigned or unsigned requests');
+    if (route.bound.operation.name !== 'GetObject') return route;
+    return { ...route, encode: (output: unknown) => asDownload(route.encode(output)) };
   };
   return protocols.map((protocol) => ({
     authenticator: {

@@ -47,7 +47,10 @@ export const iamService = defineService({
     AttachRolePolicy: 'overdraft',
     CreateAccessKey: 'overdraft',
   },
-  inConsole: operations.filter(({ readOnly }) => readOnly).map(({ name }) => name),
+  inConsole: [
+    ...operations.filter(({ readOnly }) => readOnly).map(({ name }) => name),
+    ...['CreateUser', 'AttachUserPolicy', 'DetachUserPolicy', 'CreateAccessKey', 'DeleteAccessKey'],
+  ],
   content: 'none',
   init: async () => (await import('./init.ts')).sections,
   problems: 'none',

@@ -70,6 +70,8 @@ export const s3Service = defineService({
   inConsole: [
     ...operationTable.filter(({ on, body }) => on !== 'object' && body !== 'form').map(({ name }) => name),
     ...['GetObjectAttributes', 'GetObjectTagging', 'HeadObject', 'UpdateObjectEncryption'],
+    ...['GetObject', 'PutObject'],
+    ...['CreateMultipartUpload', 'UploadPart', 'CompleteMultipartUpload', 'AbortMultipartUpload'],
   ],
   content,
   init: async () => (await import('./init.ts')).sections,

@@ -1,6 +1,4 @@
 /** Turns the wizard's input into calls. */
-import { administratorActions, userActions } from '../../../../src/core/key-roles.ts';
-import { isKeyPair } from '../../../../src/core/key-specs.ts';
 import { awsCommand } from '../../api/command.ts';
 import {
   type CreateKeyRequest,
@@ -11,6 +9,7 @@ import {
 } from '../../api/kms.ts';
 import { filled, type Pair } from '../../components/pairs-field.tsx';
 import { fullAlias } from '../key.tsx';
+import { allow, statementsFor } from '../roles.ts';
 
 export interface Principals {
   /** The ARNs that were chosen from the account's users and roles. */
@@ -51,45 +50,18 @@ export const arnsOf = ({ chosen, typed }: Principals): readonly string[] => [
   ...new Set([...chosen, ...typed.split(/\s+/).filter(Boolean)]),
 ];
 
-const allow = (Sid: string, AWS: readonly string[], actions: readonly string[], Condition?: object) =>
-  AWS.length === 0
-    ? []
-    : [
-        {
-          Sid,
-          Effect: 'Allow',
-          Principal: { AWS },
-          Action: actions.map((action) => `kms:${action}`),
-          Resource: '*',
-          Condition,
-        },
-      ];
-
 /** KMS developer guide, "Default key policy". `root` is the ARN of the account. */
 export function policyOf(
   { spec, usage, origin, isMultiRegion, canDelete, ...draft }: KeyDraft,
   root: string,
 ): object {
-  const users = arnsOf(draft.users);
-  const administer = [
-    ...administratorActions.filter(
-      (action) => canDelete || !['ScheduleKeyDeletion', 'Delete*'].includes(action),
-    ),
-    ...(canDelete ? [] : ['DeleteAlias']),
-    ...(origin === 'EXTERNAL' ? ['ImportKeyMaterial'] : []),
-    ...(isMultiRegion ? ['ReplicateKey'] : []),
-  ];
-  const forServices = { Bool: { 'kms:GrantIsForAWSResource': 'true' } };
+  const key = { KeySpec: spec, KeyUsage: usage, Origin: origin, MultiRegion: isMultiRegion };
   return {
     Version: '2012-10-17',
     Statement: [
-      ...allow('Enable IAM User Permissions', [root], ['*']),
-      ...allow('KeyAdministrators', arnsOf(draft.administrators), administer),
-      ...allow('KeyUsers', users, [...userActions[usage], ...(isKeyPair(spec) ? ['GetPublicKey'] : [])]),
-      // Attaching a volume creates a grant in the user's name.
-      ...(spec === 'SYMMETRIC_DEFAULT'
-        ? allow('KeyUsersAttachVolumes', users, ['CreateGrant', 'ListGrants', 'RevokeGrant'], forServices)
-        : []),
+      allow('Enable IAM User Permissions', [root], ['*']),
+      ...statementsFor('administrators', key, arnsOf(draft.administrators), canDelete),
+      ...statementsFor('users', key, arnsOf(draft.users)),
     ],
   };
 }

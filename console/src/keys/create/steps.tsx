@@ -158,7 +158,8 @@ interface PrincipalsFieldProps {
   readonly onChange: (value: Principals) => void;
 }
 
-function PrincipalsField({ label, value, onChange }: PrincipalsFieldProps) {
+/** Chooses among the account's users and roles, and takes any other ARN as text. */
+export function PrincipalsField({ label, value, onChange }: PrincipalsFieldProps) {
   const users = useIamList('ListUsers', {}, ({ Users }) => Users);
   const roles = useIamList('ListRoles', {}, ({ Roles }) => Roles);
   const options = useMemo(

@@ -1,5 +1,6 @@
 /** IAM API reference: access keys. Only an account's root can manage the root access keys. */
 
+import { accessDenied } from '../../../core/errors.ts';
 import type { GetAccessKeyLastUsedRequest } from '../../../core/shapes/iam.ts';
 import {
   type AccessKey,
@@ -55,11 +56,18 @@ async function touchAccount({ account }: IamCall, { rows }: Iam): Promise<RowsCh
   return accountTable.update(row, row.value);
 }
 
+/** The account's policies cannot limit its root, so the holder of a sign-in link must neither become it nor lock it out. */
+function protectRootKeys(user: User | undefined, { caller }: IamCall): void {
+  if (user === undefined && caller.consoleKey !== undefined)
+    throw accessDenied("A console session cannot change the root user's access keys. Use the aws command.");
+}
+
 /** This response is the only place where the secret is ever revealed. */
 export const createAccessKey = operation('CreateAccessKey', {
   on: userOrCaller,
   readOnly: false,
   async run(_input, call, user, iam) {
+    protectRootKeys(user, call);
     const { directory, engine, clock } = iam;
     // Read the account row before counting, so that a key created in between causes a conflict.
     const touched = user === undefined ? await touchAccount(call, iam) : {};
@@ -107,6 +115,7 @@ export const deleteAccessKey = operation('DeleteAccessKey', {
   on: userOrCaller,
   readOnly: false,
   async run({ AccessKeyId }, call, user, iam) {
+    protectRootKeys(user, call);
     const key = await requireKey(AccessKeyId, user, call, iam);
     await call.commit(await accessKeyDeletion(key, iam.directory));
   },

@@ -1,0 +1,83 @@
+import Alert from '@cloudscape-design/components/alert';
+import Box from '@cloudscape-design/components/box';
+import Button from '@cloudscape-design/components/button';
+import KeyValuePairs from '@cloudscape-design/components/key-value-pairs';
+import Modal from '@cloudscape-design/components/modal';
+import SpaceBetween from '@cloudscape-design/components/space-between';
+import { useState } from 'react';
+import { type AccessKey, iam } from '../api/iam.ts';
+import { Copyable } from '../components/code.tsx';
+import { Actions } from '../components/details.tsx';
+import { ConfirmButton, calling, type DialogProps } from '../components/dialogs.tsx';
+import { ResourceTable } from '../components/resource-table.tsx';
+import { createdColumn } from './columns.tsx';
+import { useIamList } from './iam-list.ts';
+import type { UserProps } from './user-dialogs.tsx';
+
+/** A user's access keys. A new secret is only in this component's state, and in no cache. */
+export function AccessKeys({ UserName }: UserProps) {
+  const [created, setCreated] = useState<AccessKey>();
+  return (
+    <>
+      <ResourceTable
+        title="Access keys"
+        list={useIamList('ListAccessKeys', { UserName }, ({ AccessKeyMetadata }) => AccessKeyMetadata)}
+        idOf={({ AccessKeyId = '' }) => AccessKeyId}
+        selectionType="single"
+        columns={[
+          { header: 'Access key ID', value: ({ AccessKeyId }) => AccessKeyId },
+          { header: 'Status', value: ({ Status }) => Status },
+          createdColumn,
+        ]}
+        actions={([{ AccessKeyId = '' } = {}]) => (
+          <Actions>
+            <ConfirmButton
+              text="Delete"
+              title={`Delete ${AccessKeyId}`}
+              disabled={AccessKeyId === ''}
+              {...calling(iam, 'DeleteAccessKey', { UserName, AccessKeyId }, 'The access key was deleted.')}
+            >
+              Programs that sign with this key stop working. This cannot be undone.
+            </ConfirmButton>
+            <ConfirmButton
+              text="Create access key"
+              title={`Create an access key for ${UserName}`}
+              command={iam.command('CreateAccessKey', { UserName })}
+              onSubmit={async () => setCreated((await iam.call('CreateAccessKey', { UserName })).AccessKey)}
+            >
+              The key has all rights of {UserName} until it is deleted, also after you sign out. The log
+              records that you created it.
+            </ConfirmButton>
+          </Actions>
+        )}
+        empty="This user has no access key."
+      />
+      {created && <NewKey created={created} onClose={() => setCreated(undefined)} />}
+    </>
+  );
+}
+
+const NewKey = ({ created, onClose }: DialogProps & { readonly created: AccessKey }) => (
+  <Modal
+    visible
+    header={`The new access key of ${created.UserName}`}
+    onDismiss={({ detail }) => detail.reason !== 'overlay' && onClose()}
+    footer={
+      <Box float="right">
+        <Button variant="primary" onClick={onClose}>
+          Done
+        </Button>
+      </Box>
+    }
+  >
+    <SpaceBetween size="m">
+      <Alert type="warning">Copy the secret now. It cannot be shown again.</Alert>
+      <KeyValuePairs
+        items={[
+          { label: 'Access key ID', value: <Copyable name="access key ID">{created.AccessKeyId}</Copyable> },
+          { label: 'Secret access key', value: <Copyable name="secret">{created.SecretAccessKey}</Copyable> },
+        ]}
+      />
+    </SpaceBetween>
+  </Modal>
+);

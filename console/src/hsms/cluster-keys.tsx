@@ -1,0 +1,140 @@
+/** A cluster's keys. The server has a record of those that KMS uses and those that were transferred, and of no others. */
+import Alert from '@cloudscape-design/components/alert';
+import Box from '@cloudscape-design/components/box';
+import ColumnLayout from '@cloudscape-design/components/column-layout';
+import Container from '@cloudscape-design/components/container';
+import ExpandableSection from '@cloudscape-design/components/expandable-section';
+import Header from '@cloudscape-design/components/header';
+import SpaceBetween from '@cloudscape-design/components/space-between';
+import { quote, runnable } from '../api/command.ts';
+import { hasCode, isAccessDenied } from '../api/error.ts';
+import { type KeyMetadata, kms } from '../api/kms.ts';
+import { lockholm } from '../api/lockholm.ts';
+import { asList, useCall, useList } from '../api/queries.ts';
+import { useRegion } from '../api/session.ts';
+import { CodeBlock } from '../components/code.tsx';
+import { custodyColumn } from '../components/custody-link.tsx';
+import { TextField, useDraft } from '../components/fields.tsx';
+import { ResourceTable } from '../components/resource-table.tsx';
+import { timeColumn } from '../components/time.tsx';
+import { fullAlias, KeyLink } from '../keys/key.tsx';
+
+interface ClusterProps {
+  readonly clusterId: string;
+}
+
+/** ListKeys does not name a key's store, so each key needs a call. This many are examined at a time. */
+const PAGE_SIZE = 100;
+
+async function describeKeys(Marker: string | undefined, signal: AbortSignal) {
+  const { Keys = [], NextMarker } = await kms.call('ListKeys', { Marker, Limit: PAGE_SIZE }, { signal });
+  const described = Keys.map(async ({ KeyId = '' }) => {
+    try {
+      return (await kms.call('DescribeKey', { KeyId }, { signal })).KeyMetadata;
+    } catch (error) {
+      if (isAccessDenied(error) || hasCode(error, 'NotFoundException')) return undefined;
+      throw error;
+    }
+  });
+  return { items: await Promise.all(described), next: NextMarker };
+}
+
+/** Lists the KMS keys of the cluster's key store. */
+export function StoreKeys({ storeId }: { readonly storeId: string }) {
+  const all = useList(['kms', 'described keys'], describeKeys, { limit: PAGE_SIZE });
+  const hidden = all.items.filter((key) => key === undefined).length;
+  const sentences = [
+    'KMS asks the HSMs to use these keys. They cannot be exported.',
+    all.loadMore && `Only the first ${all.items.length} keys of the Region have been examined.`,
+    hidden > 0 && `The list may be incomplete: you cannot describe ${hidden} of the Region's keys.`,
+  ];
+  return (
+    <ResourceTable<KeyMetadata>
+      title="KMS keys in these HSMs"
+      description={sentences.filter(Boolean).join(' ')}
+      list={{ ...all, items: all.items.flatMap((key) => (key?.CustomKeyStoreId === storeId ? [key] : [])) }}
+      idOf={({ KeyId }) => KeyId}
+      filter={false}
+      columns={[
+        { header: 'Name', cell: ({ KeyId }) => <KeyLink name={KeyId} /> },
+        custodyColumn(({ Arn }) => Arn),
+        timeColumn('Created', ({ CreationDate }) => CreationDate),
+      ]}
+      empty="None were found. To create one, open the key store."
+    />
+  );
+}
+
+/** A subject of the custody report (schemas/custody-report.json). Those that it omits have only a name. */
+interface Subject {
+  readonly name: string;
+}
+
+/** Lists the keys that have left or entered the HSMs, which the cluster's custody report judges separately. */
+export function TransferredKeys({ clusterId }: ClusterProps) {
+  const list = asList(useCall(lockholm, 'ReportCustody', { Subject: clusterId }), ({ Report }) => {
+    const { subjects, omitted }: Record<'subjects' | 'omitted', readonly Subject[]> = JSON.parse(Report);
+    return [...subjects, ...omitted]
+      .map(({ name }) => name)
+      .filter((name) => name.startsWith(`${clusterId}/`));
+  });
+  return (
+    <ResourceTable<string>
+      title="Exported and imported keys"
+      description="These keys have been outside the HSMs, so locking the HSMs may not protect them."
+      list={list}
+      idOf={(name) => name}
+      filter={false}
+      columns={[
+        { header: 'Key reference', value: (name) => name.split('/')[1] },
+        custodyColumn((name) => name),
+      ]}
+      empty="The server has no receipt of an export or an import."
+    />
+  );
+}
+
+/** Explains the export to KMS, and writes the commands for the names that the user enters. */
+export function UserKeys({ clusterId }: ClusterProps) {
+  const region = useRegion();
+  const [{ user, label }, change] = useDraft({ user: 'alice', label: 'archive' });
+  const hsm = (words: string) => `lockholm hsm ${words} --cluster-id ${quote(clusterId)}`;
+  const key = (words: string) => hsm(`key ${words} --user ${quote(user)}`);
+  const commands = {
+    'Create the crypto user': hsm(`user create --username ${quote(user)} --role crypto-user`),
+    'Create a key that may be exported': key(`generate-symmetric aes --label ${quote(label)} --extractable`),
+    "List the user's keys": key('list'),
+    'Export the key to KMS': key(
+      `export-to-kms ${quote(fullAlias(label))} --filter ${quote(`attr.label=${label}`)} --region ${quote(region)}`,
+    ),
+  };
+  return (
+    <Container
+      header={
+        <Header description="Only a crypto user can list or export its keys. Its password never enters the browser, so these steps are commands. Run them on a machine that has the cluster's saved profile.">
+          Keys of crypto users, and the export to KMS
+        </Header>
+      }
+    >
+      <SpaceBetween size="m">
+        <Box variant="p">
+          An export copies a key into KMS. Buckets and volumes can then use it without the HSMs, so you can
+          delete those and keep only their backup. The HSM signs a receipt for each export.
+        </Box>
+        <Alert type="warning" header="An export cannot be undone">
+          The server's operator, root on its machine, and any government that can compel them can then take
+          the key. Locking or erasing the HSMs does not stop them. A key in a key store stays in the HSMs.
+        </Alert>
+        <ColumnLayout columns={2}>
+          <TextField label="Crypto user" value={user} onChange={(user) => change({ user })} />
+          <TextField label="Key label" value={label} onChange={(label) => change({ label })} />
+        </ColumnLayout>
+        {Object.entries(commands).map(([title, command]) => (
+          <ExpandableSection key={title} headerText={title}>
+            <CodeBlock name="command">{runnable(command)}</CodeBlock>
+          </ExpandableSection>
+        ))}
+      </SpaceBetween>
+    </Container>
+  );
+}

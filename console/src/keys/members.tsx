@@ -1,0 +1,154 @@
+import Alert from '@cloudscape-design/components/alert';
+import SpaceBetween from '@cloudscape-design/components/space-between';
+import { useState } from 'react';
+import { kms } from '../api/kms.ts';
+import { asList, type List, useCall } from '../api/queries.ts';
+import { Actions } from '../components/details.tsx';
+import { ConfirmButton, DialogButton, type DialogProps } from '../components/dialogs.tsx';
+import { ActionModal } from '../components/form.tsx';
+import { Loaded } from '../components/loaded.tsx';
+import { ResourceTable } from '../components/resource-table.tsx';
+import { arnsOf, type Principals } from './create/draft.ts';
+import { PrincipalsField } from './create/steps.tsx';
+import type { KeyProps } from './key.tsx';
+import { PolicyName, replacePolicy } from './policy.tsx';
+import { addMembers, namesIn, type Role, removeMembers, roleOf, type Statement } from './roles.ts';
+
+const meanings: Readonly<Record<Role, string>> = {
+  administrators:
+    'They manage the key. They can change its policy, and so allow themselves to use or delete it.',
+  users: 'They use the key, directly or through services such as S3.',
+};
+
+/** Shows a key's policy as lists: its administrators, its users, and every other statement. */
+export function KeyMembers({ metadata }: KeyProps) {
+  const query = useCall(kms, 'GetKeyPolicy', { KeyId: metadata.KeyId, PolicyName });
+  const list = asList(query, ({ Policy = '{}' }): readonly Statement[] => JSON.parse(Policy).Statement);
+  return (
+    <Loaded query={query}>
+      {({ Policy = '{}' }) => (
+        <SpaceBetween size="l">
+          <Members of="administrators" metadata={metadata} stored={Policy} list={list} />
+          <Members of="users" metadata={metadata} stored={Policy} list={list} />
+          <OtherStatements metadata={metadata} list={list} />
+        </SpaceBetween>
+      )}
+    </Loaded>
+  );
+}
+
+interface MembersProps extends KeyProps {
+  readonly of: Role;
+  /** The policy whose statements are in `list`. */
+  readonly stored: string;
+  readonly list: List<Statement>;
+}
+
+/** After a conflict the policy is reloaded, so the next attempt applies the same change to the new one. */
+function changing(
+  { metadata, of, stored, list }: MembersProps,
+  change: typeof addMembers,
+  arns: readonly string[],
+) {
+  const { KeyId } = metadata;
+  const Policy = JSON.stringify({ ...JSON.parse(stored), Statement: change(list.items, metadata, of, arns) });
+  return {
+    disabled: arns.length === 0,
+    command: kms.command('PutKeyPolicy', { KeyId, PolicyName, Policy }),
+    async onSubmit() {
+      if (!(await replacePolicy(KeyId, stored, Policy)))
+        throw new Error(
+          'The policy was changed meanwhile, so nothing was saved. Try again to keep both changes.',
+        );
+    },
+  };
+}
+
+function nameOf(arn: string, { AWSAccountId }: KeyProps['metadata']): string {
+  const own = `arn:aws:iam::${AWSAccountId}:`;
+  if (arn === '*') return 'Anybody (*)';
+  if (arn === `${own}root`) return 'This account: its root user, and all whom its IAM policies allow';
+  return arn.startsWith(own) ? arn.slice(own.length) : arn;
+}
+
+function Members(props: MembersProps) {
+  const { metadata, of, list } = props;
+  const principals = (isOwn: boolean) =>
+    list.items
+      .filter((each) => each.Effect === 'Allow' && (roleOf(each, metadata) === of) === isOwn)
+      .flatMap(({ Principal }) => namesIn(Principal));
+  const names = (arns: readonly string[]) => arns.map((arn) => nameOf(arn, metadata)).join(', ');
+  return (
+    <ResourceTable
+      title={`Key ${of}`}
+      description={meanings[of]}
+      list={{ ...list, items: [...new Set(principals(true))] }}
+      idOf={(arn) => arn}
+      filter={false}
+      selectionType="multi"
+      columns={[{ header: 'Principal', value: (arn) => nameOf(arn, metadata) }]}
+      actions={(selected) => {
+        const kept = selected.filter((arn) => principals(false).includes(arn));
+        return (
+          <Actions>
+            <ConfirmButton
+              text={`Remove ${of}`}
+              title={`Remove key ${of}`}
+              {...changing(props, removeMembers, selected)}
+            >
+              <p>
+                This removes {names(selected)} from the list. Access through grants and IAM policies remains.
+              </p>
+              {kept.length > 0 && <Alert type="warning">Another statement still allows {names(kept)}.</Alert>}
+            </ConfirmButton>
+            <DialogButton text={`Add ${of}`}>
+              {(onClose) => <AddMembers {...props} onClose={onClose} />}
+            </DialogButton>
+          </Actions>
+        );
+      }}
+      empty="None are listed. The other statements below may give the same rights."
+    />
+  );
+}
+
+function AddMembers({ onClose, ...props }: MembersProps & DialogProps) {
+  const [added, setAdded] = useState<Principals>({ chosen: [], typed: '' });
+  return (
+    <ActionModal
+      title={`Add key ${props.of}`}
+      submitText="Add"
+      onClose={onClose}
+      {...changing(props, addMembers, arnsOf(added))}
+    >
+      <div>{meanings[props.of]}</div>
+      <PrincipalsField label="Users and roles" value={added} onChange={setAdded} />
+    </ActionModal>
+  );
+}
+
+function OtherStatements({ metadata, list }: Pick<MembersProps, 'metadata' | 'list'>) {
+  const words = (named: Parameters<typeof namesIn>[0], excepted: typeof named) =>
+    (excepted ? 'All except ' : '') +
+    namesIn(named ?? excepted)
+      .map((name) => (name === '*' ? 'All (*)' : nameOf(name, metadata)))
+      .join(', ');
+  return (
+    <ResourceTable
+      title="Other statements"
+      description="These apply too, and so do grants. The lists never change them; the tab Key policy does."
+      list={{ ...list, items: list.items.filter((each) => roleOf(each, metadata) === undefined) }}
+      idOf={(each) => `Statement ${list.items.indexOf(each) + 1}`}
+      filter={false}
+      columns={[
+        { header: 'Principals', cell: (each) => words(each.Principal, each.NotPrincipal) },
+        {
+          header: 'Effect',
+          cell: ({ Effect, Action, NotAction, Condition }) =>
+            `${Effect}${Condition ? ', with conditions' : ''}: ${words(Action, NotAction)}`,
+        },
+      ]}
+      empty="The policy has no other statements."
+    />
+  );
+}
