@@ -118,8 +118,9 @@ export function UserKeys({ clusterId }: ClusterProps) {
     >
       <SpaceBetween size="m">
         <Box variant="p">
-          An export copies a key into KMS. Buckets and volumes can then use it without the HSMs, so you can
-          delete those and keep only their backup. The HSM signs a receipt for each export.
+          An export copies a key into KMS. Buckets and volumes can then use it without the HSMs. If no other
+          key needs the HSMs, you can delete them and keep only their backup. The HSM signs a receipt for each
+          export.
         </Box>
         <Alert type="warning" header="An export cannot be undone">
           The server's operator, root on its machine, and any government that can compel them can then take
