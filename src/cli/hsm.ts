@@ -31,6 +31,7 @@ import { registerSetAttribute } from './hsm/key/set-attribute.ts';
 import { registerSharing } from './hsm/key/sharing.ts';
 import { registerUnwrap } from './hsm/key/unwrap.ts';
 import { registerWrap } from './hsm/key/wrap.ts';
+import { registerMachines } from './hsm/machine.ts';
 import { registerApprove } from './hsm/member/approve.ts';
 import { registerList as registerMemberList } from './hsm/member/list.ts';
 import { registerMode } from './hsm/mode.ts';
@@ -49,6 +50,7 @@ import { registerZeroize } from './hsm/zeroize.ts';
 export function registerHsm(program: Command): void {
   const hsm = program
     .command('hsm')
+    .summary('activate, unlock and use HSMs, or host them on your machine')
     .description('activate, unlock and use HSMs, over TLS that terminates inside them: docs/use/hsm.md')
     .hook('preAction', (_, command) => {
       applyCloudHsmVariables(command);
@@ -71,6 +73,7 @@ export function registerHsm(program: Command): void {
   registerShow(certificate);
   registerRenew(certificate);
   registerBackup(hsm);
+  registerMachines(hsm);
   registerMode(hsm);
   registerTamperAnswer(hsm);
   const device = hsm.command('device').description('PKCS#11 devices that hold the keys of a cluster');

@@ -49,6 +49,7 @@ export interface ServeParts {
 export function registerServe(program: Command, { flags, start }: ServeParts): void {
   const command = program
     .command('serve')
+    .summary('start the server')
     .description(
       'start the server; at SIGTERM or Ctrl-C it finishes running requests and its backup, and stops',
     )
@@ -57,6 +58,7 @@ export function registerServe(program: Command, { flags, start }: ServeParts): v
       'settings as YAML, by the names of these flags (LOCKHOLM_CONFIG; default: ./lockholm.yaml)',
     );
   addSettingFlags(command, flags);
+  hideRareFlags(command, flags);
   command.action(async (_, self: Command) => {
     const served = await start(givenFlags(self));
     void served.ready.then(async (summary) => {
@@ -69,12 +71,41 @@ export function registerServe(program: Command, { flags, start }: ServeParts): v
   });
 }
 
+/** The settings that most people need. */
+const COMMON = [
+  'data',
+  'listen',
+  'console-listen',
+  'admin-listen',
+  'tls',
+  'tls-cert',
+  'tls-key',
+  'seal',
+  'backup',
+  'store',
+  'objects',
+  'dev',
+];
+
+function hideRareFlags(command: Command, flags: readonly ServeFlag[]): void {
+  const isRare = (option: Option) => flags.some(({ key }) => key === option.name() && !COMMON.includes(key));
+  const rare = command.options.filter(isRare).map((option) => option.hideHelp());
+  command.option('--help-all', `also list the other ${rare.length} settings`).on('option:help-all', () => {
+    for (const option of rare) option.hideHelp(false);
+    command.help();
+  });
+}
+
 export function addSettingFlags(command: Command, flags: readonly ServeFlag[]): void {
   for (const { key, env, takes, description, defaultText } of flags)
     command.addOption(
       new Option(`--${key} ${takes}`.trimEnd(), `${description} (${env}; default: ${defaultText})`),
     );
 }
+
+/** Another machine cannot connect to a wildcard address, so that is replaced by a placeholder. */
+export const reachedAddress = (address: string): string =>
+  address.replace(/^(?:0\.0\.0\.0|\[::\]):/, 'ADDRESS-OF-THIS-MACHINE:');
 
 function showReady(served: ServerSummary): void {
   const { version, endpoint, data, seal, sealBesideData, dev, caBundle } = served;

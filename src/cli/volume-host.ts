@@ -1,9 +1,8 @@
 import type { Command } from 'commander';
 import { Failure } from './failure.ts';
-import { reachedAddress } from './hsm-host.ts';
 import { print } from './output.ts';
 import { type Flags, givenFlags } from './program.ts';
-import { addSettingFlags, type ServeFlag } from './serve.ts';
+import { addSettingFlags, reachedAddress, type ServeFlag } from './serve.ts';
 
 export interface ServedVolumes {
   readonly version: string;
@@ -25,9 +24,7 @@ export interface VolumeHostParts {
 const KEYS = ['data', 'listen', 'volume-listen'];
 
 export function registerVolumeHost(program: Command, { flags, start }: VolumeHostParts): void {
-  const command = program
-    .command('volume-host')
-    .description('keep the volumes and snapshots of several nodes');
+  const command = program.command('host').description('keep the volumes and snapshots of several nodes');
   addSettingFlags(
     command,
     flags.filter(({ key }) => KEYS.includes(key)),

@@ -1,5 +1,5 @@
 /**
- * `lockholm hsm-host`: runs HSMs on a machine of their own, for a server on another machine. The owner of this machine
+ * `lockholm hsm host`: runs HSMs on a machine of their own, for a server on another machine. The owner of this machine
  * owns the HSMs.
  */
 
@@ -79,6 +79,10 @@ export async function serveHsms(
     address: hostAndPort({ ...settings.listen, port }),
     data,
     keyFile,
+    hostId: id,
+    key,
+    hasHadHsms: existsSync(hsmsPath(data)),
+    stop: () => stop({ exitCode: 0, refusal: undefined }),
     sealBesideData: dirname(settings.seal) === data,
     stopped,
   };

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { parse } from 'yaml';
 import { didYouMean } from '../core/did-you-mean.ts';
 import { parseAccountId, parseRegion } from '../core/ids.ts';
-import { listenAddress, type Parser, path } from './parsers.ts';
+import { listenAddress, networks, type Parser, path } from './parsers.ts';
 import { NotAllowed } from './problems.ts';
 import { row, type SettingRow } from './row.ts';
 import type { HsmHostSetting, Settings } from './values.ts';
@@ -62,7 +62,7 @@ const hostList: Parser<readonly HsmHostSetting[]> = (raw, folder) => {
 export const hsmHostRows: readonly SettingRow[] = [
   row('hsmHost', {
     takes: '<host:port>',
-    description: 'the address of `lockholm hsm-host`, if the HSMs are on another machine',
+    description: 'the address of `lockholm hsm host`, if the HSMs are on another machine',
     default: '',
     defaultText: 'this machine',
     parse: (raw, folder) => (raw === '' ? null : listenAddress(raw, folder)),
@@ -71,7 +71,7 @@ export const hsmHostRows: readonly SettingRow[] = [
   }),
   row('hsmHostKey', {
     takes: '<file>',
-    description: 'a copy of the key file that `lockholm hsm-host` created there',
+    description: 'a copy of the key file that `lockholm hsm host` created there',
     default: (data) => join(data, 'hsm-host-key'),
     defaultText: '<data>/hsm-host-key',
     parse: path,
@@ -87,6 +87,16 @@ export const hsmHostRows: readonly SettingRow[] = [
     parse: hostList,
     needsApproval: false,
     isShared: false,
+  }),
+  row('hsmAllowList', {
+    takes: '<networks>',
+    description: 'the networks in which tenants may add HSM machines; 0.0.0.0/0 means all public addresses',
+    default: '',
+    defaultText: 'none',
+    parse: networks,
+    reloads: true,
+    needsApproval: false,
+    isShared: true,
   }),
 ];
 

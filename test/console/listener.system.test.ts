@@ -201,7 +201,10 @@ test('a session obtains no other session and no root access key, and ends at sig
   await json('lockholm', 'Lockholm.EndConsoleSession');
   await assert.rejects(whoAmI(session), UNKNOWN);
   await whoAmI(other);
-  assert.equal((await lockholm(['domain', 'revoke-sessions', '--yes', '--data', server.data])).code, 0);
+  assert.equal(
+    (await lockholm(['admin', 'domain', 'revoke-sessions', '--yes', '--data', server.data])).code,
+    0,
+  );
   await assert.rejects(whoAmI(other), UNKNOWN);
 });
 

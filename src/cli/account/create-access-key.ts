@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 import { assertDefined } from '../../core/ids.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
-import { parseAccountArgument } from '../id-arguments.ts';
-import { checkKeyOptions, deliverKey, type KeyOptions } from '../new-access-key.ts';
+import { ACCOUNT_HELP } from '../id-arguments.ts';
+import { checkKeyOptions, deliverKey, joinInput, type KeyOptions } from '../new-access-key.ts';
 import { callOperator } from '../operator-client.ts';
 import { addServerOptions } from '../program.ts';
 import { clientDefaults } from '../status.ts';
@@ -16,11 +16,11 @@ export function registerCreateAccessKey(account: Command): void {
   const command = account
     .command('create-access-key')
     .description('create another root access key, to replace one or because one was lost')
-    .argument('<account>', 'twelve digits', parseAccountArgument)
+    .argument('<account>', ACCOUNT_HELP)
     .option('--name <name>', 'a name for the key, shown in lists and by `lockholm audit who`');
   addServerOptions(withRequestOptions(addKeyOptions(command))).action(
     async (accountId: string, { name, ...options }: Options) => {
-      const input = { AccountId: accountId, Name: name };
+      const input = { AccountId: accountId, Name: name, ...(await joinInput(options)) };
       if (await writeRequest(options.data, 'CreateAccessKey', input, options)) return;
       const defaults = await clientDefaults(options.data);
       await checkKeyOptions(options, accountId);

@@ -166,7 +166,7 @@ function nextSteps(
   const serve = `  lockholm serve ${where}${storeFlag}${flags}${config === undefined ? '' : ` --config ${quoteForShell(resolve(config))}`}${objectFlags(options)}`;
   const replace = [
     `${serve} --backup ${quoteForShell(path)} &`,
-    `  lockholm wait ${where}`,
+    `  lockholm admin wait ${where}`,
     `  lockholm backup promote --up-to-date ${where}`,
   ];
   const restored = [
@@ -176,7 +176,7 @@ function nextSteps(
     ...(volumeData === undefined
       ? []
       : [
-          `Start lockholm volume-host --data ${quoteForShell(volumeData)}, and give the nodes its address and its new key.`,
+          `Start lockholm volume host --data ${quoteForShell(volumeData)}, and give the nodes its address and its new key.`,
         ]),
     ...(existsSync(seal) ? [] : [`Put your copy of the seal at ${seal}, with mode 600.`]),
     ...(generation === undefined ? [] : [`It opens with generation ${generation} of the seal.`]),
@@ -186,7 +186,7 @@ function nextSteps(
   if (isFinal) return [...restored, 'To take over, unless the hand-over was cancelled:', ...replace];
   return [
     ...restored,
-    `For a drill, or to copy data out, start it beside the old server, and erase the ${store ? 'database' : 'folder'}${objectFlags(options) === '' ? '' : ' and the new prefix'} afterwards:`,
+    `To copy data out, start it beside the old server, and erase the ${store ? 'database' : 'folder'}${objectFlags(options) === '' ? '' : ' and the new prefix'} afterwards:`,
     `${serve} --listen 127.0.0.1:0 --admin-listen ''`,
     '',
     ...(newestPoint === null

@@ -23,9 +23,9 @@ export class Backups {
     return Array.fromAsync(scanAll(this.#rows, hsmBackupTable, accountRegionPrefix(accountRegion)));
   }
 
-  /** The backups of every account and Region. */
-  everywhere(): AsyncIterable<StoredBackup> {
-    return scanAll(this.#rows, hsmBackupTable, '');
+  /** The backups in every Region, of one account or of all. */
+  everywhere(account = ''): AsyncIterable<StoredBackup> {
+    return scanAll(this.#rows, hsmBackupTable, account);
   }
 
   /** Newest first, without copies. */
