@@ -70,3 +70,7 @@ export class RolledBackError extends OutdatedError {
     this.newestPoint = newestPoint;
   }
 }
+
+/** Whether the error is about a point that may be that of a successor, but also that of a drill or a forger. */
+export const isUnprovenSuccessor = (error: unknown): error is OutdatedError =>
+  error instanceof OutdatedError && !error.isProven && !(error instanceof RolledBackError);

@@ -25,7 +25,7 @@ import { backupBucket } from '../settings/backup.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { StartContext } from '../settings/start-context.ts';
 import type { VolumeClient } from '../volume-host/client.ts';
-import { BackupError, OutdatedError, ReplacedError } from './errors.ts';
+import { BackupError, isUnprovenSuccessor, OutdatedError, ReplacedError } from './errors.ts';
 import type { NodeCommits } from './nodes/node-commits.ts';
 import { PROGRESS_ROW, progressTable } from './nodes/records.ts';
 import { SharedBackup } from './nodes/shared-backup.ts';
@@ -220,6 +220,12 @@ export async function bindBackup(front: BackupStart) {
     return readOwnHead(accessThrough(child, stopping.signal), own);
   }
 
+  /** Whether the leader writes a repository that this node's calls do not wait for. */
+  async function differsFromLeader(): Promise<boolean> {
+    const progress = postgres && (await rows.get(progressTable, PROGRESS_ROW))?.value;
+    return progress !== undefined && progress.path !== path && clock.now() - progress.time < RECENT_MS;
+  }
+
   function recoverOthers(): () => void {
     const recover = () =>
       lone.recover().catch((error: unknown) => log.warn('a backup was not recorded', { error }));
@@ -243,6 +249,9 @@ export async function bindBackup(front: BackupStart) {
       if (!source.isNode && isHeld(data)) await refuseHeld(path === null ? undefined : compare(path));
       await continuous?.start();
       isStarted = true;
+      // A wrong `--backup` on one node must not hold those that serve with the right one.
+      if (isUnprovenSuccessor(refusal) && (await differsFromLeader()))
+        throw new BackupError('behind', refusal.message);
       if (refusal !== undefined) throw refusal;
       if (path === null && !live.current.dev && (await rows.count(keyTable, '')) > 0)
         log.warn('this server holds keys and has no backup repository', {
@@ -251,10 +260,6 @@ export async function bindBackup(front: BackupStart) {
     },
     mayRemove,
     isCompared: async () => (await continuous?.isCompared()) ?? true,
-    /** Whether the leader writes a repository that this node's calls do not wait for. */
-    async differsFromLeader(): Promise<boolean> {
-      const progress = postgres && (await rows.get(progressTable, PROGRESS_ROW))?.value;
-      return progress !== undefined && progress.path !== path && clock.now() - progress.time < RECENT_MS;
-    },
+    differsFromLeader,
   };
 }

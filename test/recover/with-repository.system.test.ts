@@ -157,8 +157,22 @@ test('points of a writer that no running node has seen are applied only by lockh
   await ledger.assertKept(kms);
 });
 
-test('with custodians, nodes that were replaced stay held when --backup is removed', async () => {
+test('with custodians, a node that is given the repository of a drill does not hold the others', async () => {
   await establishCustodians(first.data);
+  const [data, repository] = [join(site.folder, 'drill'), join(site.folder, 'drill-repository')];
+  await succeeds('backup', 'init', repository);
+  await succeeds('backup', 'restore', site.repository, '--data', data);
+  const drill = await startProcess({ data, args: ['--seal', site.seal, '--backup', repository] });
+  await runApproved(data, 'PromoteServer', { UpToDate: false }).finally(drill.stop);
+  const args = site.argsFor(site.url).map((arg) => (arg === site.repository ? repository : arg));
+  await assert.rejects(
+    startHeld(join(site.folder, 'mistaken'), args).then((node) => node.stop()),
+    /the server was not held.*check that --backup/s,
+  );
+  await kms.createKey({});
+});
+
+test('with custodians, nodes that were replaced stay held when --backup is removed', async () => {
   for (const node of [second, first]) await node.stop();
   const [data, backup] = [join(site.folder, 'successor'), ['--backup', site.repository]];
   await succeeds('backup', 'restore', site.repository, '--data', data);
@@ -174,4 +188,5 @@ test('with custodians, nodes that were replaced stay held when --backup is remov
   );
   const { stderr } = await lockholm(['recover', '--keep', '--yes', '--data', late]).finally(held.stop);
   assert.match(stderr, /alone/);
+  assert.match(held.logged(), /a point of another server/);
 });

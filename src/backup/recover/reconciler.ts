@@ -71,6 +71,8 @@ export type Outcome =
 const REPORTS_MS = 2000;
 /** The name of the report that records a hold because of the repository, so that a node without one is held too. */
 const REPOSITORY_REPORT = 'repository';
+/** Stands for a point of another history. No point of this one makes up for it, so only a recovery ends that hold. */
+export const FOREIGN_POINT = Number.MAX_SAFE_INTEGER;
 
 /** These describe the database and its bucket, and stay true. A surviving row of another could delete a live object. */
 const KEPT: readonly Table<object>[] = [
@@ -205,6 +207,11 @@ export class Reconciler {
     const roll = await rollPartsFor(this.#parts, found, newest);
     const ahead = roll && (await this.#catchUp(roll));
     if (ahead !== undefined && 'reason' in ahead) return hold(ahead, newest);
+    if (reports.some(({ point }) => point !== null && point >= FOREIGN_POINT))
+      return hold({
+        reason:
+          'A node has found a point of another server in its backup repository. If that server has replaced these nodes, stop them.',
+      });
     // An older copy of the repository must not end the hold.
     if (reports.some(({ point }) => point !== null && point > (roll?.newest.summary.number ?? 0)))
       return hold({

@@ -54,12 +54,23 @@ export interface PointWriterParts {
 export async function openAuthentic<Summary>(
   repository: Repository,
   name: string,
-  { authenticator, domain }: SealedSource,
+  source: SealedSource,
 ): Promise<Archive<Summary>> {
   const open: (repository: Repository, name: string) => Promise<Archive> = name.startsWith('points/')
     ? openPoint
     : openArchive;
-  const archive = (await open(repository, name)) as Archive<Summary & Pick<Point, 'rotations'>>;
+  return requireAuthentic(
+    (await open(repository, name)) as Archive<Summary & Pick<Point, 'rotations'>>,
+    source,
+  );
+}
+
+/** Rejects like `openAuthentic`, but reads nothing, so an outage of the repository is never the cause. */
+export async function requireAuthentic<Summary extends Pick<Point, 'rotations'>>(
+  archive: Archive<Summary>,
+  { authenticator, domain }: SealedSource,
+): Promise<Archive<Summary>> {
+  const { name } = archive;
   const [isValid] = isOutline(archive) ? [false] : await authenticator.verify([proofRow(archive)]);
   if (isValid) return archive;
   if (await provesRotation(archive.summary.rotations, domain.inForce.sealGeneration, authenticator))

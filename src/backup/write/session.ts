@@ -29,7 +29,7 @@ import {
   readIdentity,
 } from '../repository/repository.ts';
 import { VolumeChanges } from '../volumes/changes.ts';
-import { isOfEarlierSeal, openAuthentic, PointWriter } from './point-writer.ts';
+import { isOfEarlierSeal, PointWriter, requireAuthentic } from './point-writer.ts';
 import { type KnownSnapshot, listSnapshots, Pruner, requireSoleWriter } from './prune.ts';
 import type { BackupSource } from './source.ts';
 
@@ -61,7 +61,7 @@ async function relationTo(id: string, number: number, source: BackupSource): Pro
   return !isLeft && timeline.id === source.timeline() && timeline.from <= number ? 'current' : 'former';
 }
 
-/** A former repository shows nothing about this server's state, so it never causes a hold. */
+/** Another history in a former repository shows nothing about this server's state, so it causes no hold. */
 const doubtAbout = (relation: Relation, message: string): BackupError =>
   relation === 'former' ? new BackupError('behind', message) : new OutdatedError(message, false);
 
@@ -89,7 +89,7 @@ export async function readHead(repository: Repository, source: BackupSource) {
   if (isOfEarlierSeal(head.summary, source)) return { id, head };
   return {
     id,
-    head: await openAuthentic<Point>(repository, name, source).catch(async (error: unknown) => {
+    head: await requireAuthentic(head, source).catch(async (error: unknown) => {
       const relation = await relationTo(id, pointNumberOf(name), source);
       if (error instanceof BackupError && error.code === 'damaged' && (await awaitsNewSeal(id, source)))
         throw unprovenSuccessor(name, relation);

@@ -1,7 +1,7 @@
 /** Starts the parts of the front in the order of their dependencies, and closes them in reverse. */
 
 import { OutdatedError, RolledBackError } from '../../backup/errors.ts';
-import { holdForRepository } from '../../backup/recover/reconciler.ts';
+import { FOREIGN_POINT, holdForRepository } from '../../backup/recover/reconciler.ts';
 import type { CleanStop } from '../../backup/stop/clean-stop.ts';
 import type { Backup } from '../../backup/write/backup.ts';
 import { systemClock } from '../../core/clock.ts';
@@ -114,8 +114,7 @@ export class Front {
         if (postgres && error instanceof RolledBackError)
           await holdForRepository(postgres.database, error.newestPoint.number);
         else if (postgres && error instanceof OutdatedError && open.domain.inForce.rulesSerial > 0) {
-          // No point of this timeline makes up for one of a successor, so only the custodians end this hold.
-          await holdForRepository(postgres.database, Number.MAX_SAFE_INTEGER);
+          await holdForRepository(postgres.database, FOREIGN_POINT);
           await restart(log, error.message);
         }
         throw error;
