@@ -7,22 +7,16 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { canonicalJson } from '../../core/canonical-json.ts';
 import type { Row, StoreCut } from '../../platform/database/contract.ts';
-import { getRotationRecord, provesRotation } from '../../seal/rotation-record.ts';
+import { getRotationRecord } from '../../seal/rotation-record.ts';
 import { BackupError, damagedFile, ReplacedError } from '../errors.ts';
 import type { Archive } from '../repository/archive.ts';
-import {
-  ArchiveWriter,
-  isOutline,
-  openArchive,
-  openPoint,
-  proofRow,
-  readRecords,
-} from '../repository/archive.ts';
+import { ArchiveWriter, openArchive, openPoint, readRecords } from '../repository/archive.ts';
 import type { Point } from '../repository/point.ts';
 import { outlineOf, rowOfRecord, withPending } from '../repository/point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import type { Repository } from '../repository/repository.ts';
 import { endName, numberedName, pointName, putFile, snapshotName } from '../repository/repository.ts';
+import { requireAuthentic } from './authentic.ts';
 import { ContentWriter } from './content.ts';
 import type { BackupSource, Instant, SealedSource } from './source.ts';
 import { closedSegments, writeJournal, writeRows } from './source.ts';
@@ -63,22 +57,6 @@ export async function openAuthentic<Summary>(
     (await open(repository, name)) as Archive<Summary & Pick<Point, 'rotations'>>,
     source,
   );
-}
-
-/** Rejects like `openAuthentic`, but reads nothing, so an outage of the repository is never the cause. */
-export async function requireAuthentic<Summary extends Pick<Point, 'rotations'>>(
-  archive: Archive<Summary>,
-  { authenticator, domain }: SealedSource,
-): Promise<Archive<Summary>> {
-  const { name } = archive;
-  const [isValid] = isOutline(archive) ? [false] : await authenticator.verify([proofRow(archive)]);
-  if (isValid) return archive;
-  if (await provesRotation(archive.summary.rotations, domain.inForce.sealGeneration, authenticator))
-    throw new ReplacedError(
-      `${name} was written after a rotation of the seal, by a server that has replaced this one. Restore the ` +
-        'repository into a new folder, with the new seal; to keep this state instead, run lockholm recover --keep, and give it a new repository',
-    );
-  throw new BackupError('damaged', `${name} was forged, or written by another server: use a new repository`);
 }
 
 export const isOfEarlierSeal = ({ seal = 1 }: Point, { domain }: SealedSource): boolean =>

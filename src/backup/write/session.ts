@@ -29,7 +29,8 @@ import {
   readIdentity,
 } from '../repository/repository.ts';
 import { VolumeChanges } from '../volumes/changes.ts';
-import { isOfEarlierSeal, PointWriter, requireAuthentic } from './point-writer.ts';
+import { requireAuthentic } from './authentic.ts';
+import { isOfEarlierSeal, PointWriter } from './point-writer.ts';
 import { type KnownSnapshot, listSnapshots, Pruner, requireSoleWriter } from './prune.ts';
 import type { BackupSource } from './source.ts';
 
