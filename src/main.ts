@@ -7,12 +7,12 @@ import { EXIT_USAGE, Failure } from './cli/failure.ts';
 import { resolveAccountNames } from './cli/id-arguments.ts';
 import { type Flags, newProgram, resolveDataFolders, runProgram } from './cli/program.ts';
 import type { ServeFlag } from './cli/serve.ts';
-import { findSettingsFile } from './cli/settings-file.ts';
+import { asUsageError, findSettingsFile } from './cli/settings-file.ts';
 import { addVersionFlag, registerVersion } from './cli/version.ts';
 import { assertDefined } from './core/ids.ts';
 import { findUntrustedPart } from './core/trusted-path.ts';
 import { backupBucket } from './settings/backup.ts';
-import { loadSettings, type SettingRow, type Settings, SettingsError } from './settings/settings.ts';
+import { loadSettings, type SettingRow, type Settings } from './settings/settings.ts';
 import { IN_MEMORY, settingRows } from './settings/table.ts';
 
 const { argv, env } = process;
@@ -33,13 +33,10 @@ function serverSettingsFor(flags: Flags): Settings {
     EXIT_USAGE,
   );
 }
-function readSettings(flags: Flags): Settings {
-  try {
-    return loadSettings({ flags, env, cwd: process.cwd() });
-  } catch (error) {
-    throw error instanceof SettingsError ? new Failure(error.message, EXIT_USAGE, error) : error;
-  }
-}
+const readSettings = (flags: Flags): Settings =>
+  asUsageError(() => loadSettings({ flags, env, cwd: process.cwd() }));
+const startProblems = async (settings: Settings): Promise<readonly string[]> =>
+  (await import('./server/check.ts')).findStartProblems(settings);
 const isFlag = (row: SettingRow): row is SettingRow & ServeFlag => row.takes !== undefined;
 const flags = settingRows.filter(isFlag);
 
@@ -65,6 +62,7 @@ const commands = new Map<string, Register>([
       const { registerServe } = await import('./cli/serve.ts');
       registerServe(program, {
         flags,
+        check: (given) => startProblems(serverSettingsFor(given)),
         async start(given) {
           const { serve } = await import('./server/serve.ts');
           const settings = serverSettingsFor(given);
@@ -103,6 +101,18 @@ const commands = new Map<string, Register>([
   ],
   ['init', async (program) => (await import('./cli/init.ts')).registerInit(program)],
   ['status', async (program) => (await import('./cli/status.ts')).registerStatus(program)],
+  [
+    'doctor',
+    async (program) =>
+      (await import('./cli/doctor.ts')).registerDoctor(program, {
+        settings: settingsFor,
+        startProblems,
+        async describeSeal(settings) {
+          const { ServerSeal } = await import('./seal/supervisor/server-seal.ts');
+          return new ServerSeal(settings.seal, () => settings).describe();
+        },
+      }),
+  ],
   ['console', async (program) => (await import('./cli/console.ts')).registerConsole(program)],
   ['key', async (program) => (await import('./cli/key.ts')).registerKey(program)],
   ['key-store', async (program) => (await import('./cli/key-store.ts')).registerKeyStore(program)],
@@ -144,6 +154,7 @@ const commands = new Map<string, Register>([
       program.command('admin').description('reload, upgrade, storage limits, and other rare tasks'),
   ],
   ['admin wait', async (program) => (await import('./cli/wait.ts')).registerWait(program, settingsFor)],
+  ['admin set', async (program) => (await import('./cli/set.ts')).registerSet(program)],
   ['admin reload', async (program) => (await import('./cli/reload.ts')).registerReload(program)],
   [
     'admin upgrade',

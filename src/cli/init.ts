@@ -1,27 +1,106 @@
-import type { Command } from 'commander';
-import { InitError } from '../operator/init/error.ts';
-import { readInit } from '../operator/init/file.ts';
-import { EXIT_USAGE, Failure } from './failure.ts';
-import { print } from './output.ts';
+import { existsSync } from 'node:fs';
+import { type Command, Option } from 'commander';
+import { messageOf } from '../core/errors.ts';
+import { EXIT_FAILURE, EXIT_USAGE, Failure } from './failure.ts';
+import { terminal } from './hsm/prompt.ts';
+import { completeAnswers, readAnswers } from './init/answers.ts';
+import { layoutFor } from './init/layout.ts';
+import { planServer } from './init/plan.ts';
+import { checkPlan, checkSite, requireSameAnswers, writtenSettings } from './init/preflight.ts';
+import { type Answers, questions, unaskedSettings } from './init/questions.ts';
+import { nodeSteps, type Step, serverSteps } from './init/steps.ts';
+import { showNextSteps, showSecrets, showSharedDisks, startCommand } from './init/summary.ts';
+import { print, quoteForShell } from './output.ts';
+import { givenFlags } from './program.ts';
 
+/** Registers `lockholm init`: docs/operate/production.md, and docs/decisions/init.md. */
 export function registerInit(program: Command): void {
-  const init = program.command('init').description('check the files that `lockholm serve --init` applies');
-  init
-    .command('check')
-    .argument('<path>', 'an init file, or a folder of them')
-    .description('check an init file without a server: each problem is reported with its line')
-    .addHelpText('after', '\nThe form of the file: schemas/init.json and docs/use/init.md.')
-    .action((path: string) => {
-      const documents = check(path);
-      print(`${path} is valid: ${documents} ${documents === 1 ? 'document' : 'documents'}.`);
-    });
+  const command = program
+    .command('init')
+    .summary('set up a server for real data')
+    .description(
+      'set up a server for real data; it asks unless --law and --provider are given, and never overwrites',
+    )
+    .option('--answers <file>', 'answers as YAML, by the names of these flags')
+    .option('--dry-run', 'check the answers and show what would be written')
+    .option('--another-node', 'set up a further node, from copies of the first one’s settings and seal')
+    .addHelpText(
+      'after',
+      '\nThe other settings of lockholm serve can be given too. See docs/operate/production.md.',
+    )
+    .allowExcessArguments();
+  for (const { key, takes, text } of questions) command.option(`--${key} ${takes}`, text);
+  for (const { key, takes } of unaskedSettings) command.addOption(new Option(`--${key} ${takes}`).hideHelp());
+  command.action(async ({ dryRun = false, anotherNode }: { dryRun?: boolean; anotherNode?: boolean }) => {
+    refuseArguments(command.args);
+    const flags = givenFlags(command);
+    const given = readAnswers(
+      Object.fromEntries(command.options.map((each) => [each.name(), flags[each.attributeName()]])),
+    );
+    await (anotherNode ? addNode(given, dryRun) : createServer(given, dryRun));
+  });
 }
 
-function check(path: string): number {
-  try {
-    return readInit(path).length;
-  } catch (error) {
-    if (error instanceof InitError) throw new Failure(error.message, EXIT_USAGE, error);
-    throw error;
+function refuseArguments([first]: readonly string[]): void {
+  if (first === 'check') throw new Failure('This is now: lockholm serve --check --init FILE', EXIT_USAGE);
+  if (first !== undefined)
+    throw new Failure(`${first} belongs to no flag. Separate the items of a list with commas.`, EXIT_USAGE);
+}
+
+async function createServer(given: Answers, isDryRun: boolean): Promise<void> {
+  const { settings, unit } = layoutFor(given.folder);
+  if (existsSync(settings) && existsSync(unit)) {
+    if (Object.keys(given).some((key) => key !== 'folder'))
+      requireSameAnswers(planServer(await completeAnswers(given, terminal)));
+    return print(
+      `The server of ${settings} is set up, and nothing was changed. To check it: lockholm doctor`,
+    );
+  }
+  const answers = await completeAnswers(given, terminal);
+  if (terminal.input.isTTY) {
+    const flags = Object.entries(answers).map(([key, answer = '']) => `--${key} ${quoteForShell(answer)}`);
+    print(`\nTo repeat this without questions:\n  lockholm init ${flags.join(' ')}\n`);
+  }
+  const plan = planServer(answers);
+  if (existsSync(settings)) requireSameAnswers(plan);
+  await checkPlan(plan, isDryRun);
+  await runSteps(serverSteps(plan), isDryRun);
+  if (isDryRun) print(`\n${plan.settingsText.trimEnd()}`);
+  else showNextSteps(plan);
+  showSecrets(plan);
+  showSharedDisks(plan);
+}
+
+async function addNode({ folder, ...others }: Answers, isDryRun: boolean): Promise<void> {
+  const layout = layoutFor(folder);
+  const refusal = (text: string) => new Failure(`--another-node ${text}.`, EXIT_USAGE);
+  if (Object.keys(others).length > 0)
+    throw refusal('takes only --folder, because the settings have all answers');
+  if (!existsSync(layout.settings))
+    throw refusal(`needs a copy of the first node’s settings in ${layout.settings}`);
+  const site = { layout, settings: writtenSettings(layout) };
+  if (site.settings.store === null) throw refusal(`needs a database, but ${layout.settings} has no store`);
+  if (!existsSync(site.settings.seal))
+    throw refusal(`needs a copy of the first node’s seal in ${site.settings.seal}`);
+  checkSite(site);
+  await runSteps(nodeSteps(site), isDryRun);
+  if (!isDryRun) print(`\nNext:\n  ${startCommand(layout)}`);
+}
+
+async function runSteps(steps: readonly Step[], isDryRun: boolean): Promise<void> {
+  print(isDryRun ? 'Nothing is changed. Without --dry-run, this creates:' : 'Creating:');
+  // The service's user must be able to pass through new folders. Every secret has an explicit mode.
+  if (!isDryRun) process.umask(0o022);
+  for (const [what, where, run] of steps) {
+    print(`  ${what.padEnd(12)}${where}`);
+    try {
+      if (!isDryRun) await run();
+    } catch (error) {
+      throw new Failure(
+        `${messageOf(error)}\nMend that, and repeat the command: it continues here.`,
+        EXIT_FAILURE,
+        error,
+      );
+    }
   }
 }

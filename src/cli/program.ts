@@ -3,6 +3,7 @@ import { lstatSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { Command, CommanderError, Help } from 'commander';
 import { EXIT_FAILURE, EXIT_USAGE, Failure, report } from './failure.ts';
+import { findInstalledFile, findSettingsFile } from './settings-file.ts';
 
 /** Flags as given on the command line, by option's name. */
 export type Flags = Readonly<Record<string, string | undefined>>;
@@ -35,7 +36,10 @@ export type FindData = (flags: Flags) => string;
  */
 export function resolveDataFolders(program: Command, find: FindData): void {
   program.hook('preAction', (_, command) => {
-    if (!command.options.some((option) => option.attributeName() === 'data')) return;
+    // The folder of a new server does not come from the settings of another.
+    if (command.name() === 'init' && command.parent === program) return;
+    useInstalledSettings(command, find);
+    if (!hasOption(command, 'data')) return;
     // This command creates the settings file if it is missing, and so finds the data folder itself.
     if (command.name() === 'declare') return;
     const flags = givenFlags(command);
@@ -48,6 +52,22 @@ export function resolveDataFolders(program: Command, find: FindData): void {
       );
     command.setOptionValueWithSource('data', data, 'cli');
   });
+}
+
+const hasOption = (command: Command, name: string): boolean =>
+  command.options.some((option) => option.attributeName() === name);
+
+/**
+ * Makes the settings of `lockholm init` the default of `--config`, unless the command is about another data folder.
+ * A command that starts a server never gets them, because a trial would then use the real seal and backup.
+ */
+function useInstalledSettings(command: Command, find: FindData): void {
+  const flags = givenFlags(command);
+  const isStart = ['serve', 'host'].includes(command.name()) && flags.check === undefined;
+  if (isStart || !hasOption(command, 'config') || findSettingsFile(flags.config) !== undefined) return;
+  const config = process.env.LOCKHOLM_DATA ? undefined : findInstalledFile();
+  if (config !== undefined && (flags.data === undefined || resolve(flags.data) === find({ config })))
+    command.setOptionValueWithSource('config', config, 'cli');
 }
 
 /** A data folder names the server that commands send key material to. The rule is that of Linux's `protected_symlinks`. */

@@ -1,9 +1,10 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Command, Option } from 'commander';
-import { Failure } from './failure.ts';
+import { EXIT_USAGE, Failure } from './failure.ts';
 import { print, quoteForShell } from './output.ts';
 import { type Flags, givenFlags } from './program.ts';
+import { findSettingsFile } from './settings-file.ts';
 
 /** A setting that can be given on the command line. */
 export interface ServeFlag {
@@ -43,9 +44,11 @@ export interface ServerSummary {
 export interface ServeParts {
   readonly flags: readonly ServeFlag[];
   start(flags: Flags): Promise<RunningServer>;
+  /** Returns what is wrong with the files that the settings name. */
+  check(flags: Flags): Promise<readonly string[]>;
 }
 
-export function registerServe(program: Command, { flags, start }: ServeParts): void {
+export function registerServe(program: Command, { flags, start, check }: ServeParts): void {
   const command = program
     .command('serve')
     .summary('start the server')
@@ -55,11 +58,17 @@ export function registerServe(program: Command, { flags, start }: ServeParts): v
     .option(
       '--config <file>',
       'settings as YAML, by the names of these flags (LOCKHOLM_CONFIG; default: ./lockholm.yaml)',
+    )
+    .option(
+      '--check',
+      'start nothing: check the settings, and the seal, certificates and init file that they name',
     );
   addSettingFlags(command, flags);
   hideRareFlags(command, flags);
   command.action(async (_, self: Command) => {
-    const served = await start(givenFlags(self));
+    const given = givenFlags(self);
+    if (given.check !== undefined) return showCheck(await check(given), given);
+    const served = await start(given);
     void served.ready.then(async (summary) => {
       showReady(summary);
       await showConsole(summary);
@@ -68,6 +77,12 @@ export function registerServe(program: Command, { flags, start }: ServeParts): v
     if (refusal !== undefined) throw new Failure(refusal);
     process.exitCode = exitCode;
   });
+}
+
+function showCheck(problems: readonly string[], { config }: Flags): void {
+  if (problems.length > 0) throw new Failure(problems.join('\n'), EXIT_USAGE);
+  const file = findSettingsFile(config);
+  print(`The settings${file === undefined ? '' : ` in ${file}`} and the files that they name are valid.`);
 }
 
 /** The settings that most people need. */

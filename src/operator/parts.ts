@@ -15,6 +15,7 @@ import type { Election } from '../platform/jobs/election.ts';
 import type { JobRunner } from '../platform/jobs/job-runner.ts';
 import type { CallSeal } from '../seal/state.ts';
 import type { HsmStatus } from '../services/cloudhsm/index.ts';
+import type { Settings } from '../settings/settings.ts';
 import type { GateParts } from './custodians/gate.ts';
 import type { EngineState } from './engine-watch.ts';
 import type { Problem } from './monitoring/monitor.ts';
@@ -38,6 +39,8 @@ export interface OperatorParts extends GateParts {
   readonly clockGuard: Pick<ClockGuard, 'acknowledgeClock' | 'trustedTime' | 'unconfirmedMs'>;
 }
 
+export type AccessSettings = Pick<Settings, 'dev' | 'anonymousRequests' | 'trustedProxies' | 'adminListen'>;
+
 export interface ServerFacts {
   readonly version: string;
   /** The process to signal in order to stop the server. */
@@ -54,6 +57,8 @@ export interface ServerFacts {
   readonly seal: CallSeal;
   /** Returns the currently declared facts. */
   readonly facts: () => readonly Declared[];
+  /** Returns the values that are in force. */
+  readonly access?: () => AccessSettings;
   /** The URL of metrics and probes, if they are served. */
   readonly adminEndpoint: string | undefined;
   /** The URL and endpoint of the bucket that has the content of objects, if any. */

@@ -5,31 +5,66 @@
 
 import { existsSync, readdirSync, realpathSync } from 'node:fs';
 import { type AddressInfo, createServer, type ListenOptions } from 'node:net';
-import { dirname } from 'node:path';
+import { dirname, join } from 'node:path';
+import { isReplacing } from '../backup/recover/replace-data.ts';
+import { refuseEarlierFolder } from '../convert/earlier-folder.ts';
 import { loadSeal } from '../engine/seal/file.ts';
 import { hsmsPath } from '../hsm-host/files.ts';
+import { readPresharedKey } from '../hsm-host/preshared-key.ts';
 import { journalPath, nextSealPath, nodePath, storePath } from '../platform/files/data-files.ts';
 import { DataFolderError, hasMarkerFile } from '../platform/files/data-folder.ts';
 import { requireSealFolder } from '../seal/supervisor/create.ts';
+import { requireUnusedSeal } from '../seal/supervisor/owner.ts';
+import { remoteHsmHosts } from '../settings/hsm-hosts.ts';
 import type { Settings } from '../settings/settings.ts';
+import { VOLUME_HOST } from '../volume-host/layout.ts';
 import { explainListenError, listenOn } from './endpoint.ts';
 
+/** Runs the checks that only read. Rejects with advice for the operator. */
+export async function checkEveryStart(settings: Settings): Promise<void> {
+  if (settings.init !== null) await checkInit(settings.init);
+  if (settings.store !== null) checkNodeStart(settings);
+  await refuseEarlierFolder(settings.data);
+  if (settings.store === null && !holdsData(settings.data) && !isReplacing(settings.data))
+    requireUnusedSeal(settings.seal, settings.data);
+  for (const { key } of remoteHsmHosts(settings)) (await readPresharedKey(key)).fill(0);
+  if (settings.volumeHost !== null) (await readPresharedKey(settings.volumeHostKey, VOLUME_HOST)).fill(0);
+}
+
+/** Validates the init file, or rejects with InitError. The validator is imported lazily because it is slow to load. */
+async function checkInit(path: string): Promise<void> {
+  const { readInit } = await import('../operator/init/file.ts');
+  readInit(path);
+}
+
+/**
+ * Whether the folder has data. Then a missing seal must not be replaced by a new one, which could not open the data.
+ */
+export const holdsData = (data: string): boolean =>
+  ['lockholm.db', 'journal'].some((name) => existsSync(join(data, name)));
+
 /** On a first start, checks the seal and the listen address. Rejects with advice for the operator. */
-export async function checkFirstStart({ data, seal, listen }: Settings): Promise<void> {
+export async function checkFirstStart(settings: Settings): Promise<void> {
+  const { data, listen } = settings;
   if (hasMarkerFile(data)) return;
-  if (existsSync(seal)) loadSeal(seal);
-  else if (dirname(seal) !== data) requireSealFolder(seal);
+  checkSeal(settings);
   await explainListenError(
     listen,
     listenOn(listen, async (where) => void (await listenOnce(where))),
   );
 }
 
+/** Throws unless the seal is valid, or a first start can create it. */
+export function checkSeal({ seal, data }: Settings): void {
+  if (existsSync(seal) || holdsData(data)) loadSeal(seal);
+  else if (dirname(seal) !== data) requireSealFolder(seal);
+}
+
 /**
  * Throws unless a node of several can start. It never creates a seal: the database may need another one, and the only
  * copy would be lost with the node.
  */
-export function checkNodeStart({ data, seal }: Settings): void {
+function checkNodeStart({ data, seal }: Settings): void {
   if (existsSync(storePath(data)) || existsSync(hsmsPath(data)))
     throw new DataFolderError(
       'foreign',

@@ -1,18 +1,16 @@
 /** `lockholm serve`: locks the data folder, creates the seal of a new one, and starts the supervisor. */
 
 import { existsSync, rmSync } from 'node:fs';
-import { dirname, join, resolve } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import { isatty } from 'node:tty';
 import { isReplacing } from '../backup/recover/replace-data.ts';
 import type { RunningServer } from '../cli/serve.ts';
-import { refuseEarlierFolder } from '../convert/earlier-folder.ts';
 import { messageOf } from '../core/errors.ts';
 import { assertDefined } from '../core/ids.ts';
 import type { JsonObject } from '../core/json.ts';
 import { programFile } from '../core/program-file.ts';
 import { SealError } from '../engine/seal/error.ts';
 import { hsmsPath } from '../hsm-host/files.ts';
-import { readPresharedKey } from '../hsm-host/preshared-key.ts';
 import { authorityPath } from '../operator/tls/authority-files.ts';
 import { type BucketSettings, CREDENTIAL_VARIABLES } from '../platform/bucket/settings.ts';
 import { lockDataFolder } from '../platform/database/data-lock.ts';
@@ -21,20 +19,18 @@ import { DataFolderError, openDataFolder } from '../platform/files/data-folder.t
 import { withDiskSpace } from '../platform/files/disk-space.ts';
 import { lockholmVersion } from '../platform/files/version.ts';
 import { createSeal } from '../seal/supervisor/create.ts';
-import { recordSealUser, requireUnusedSeal } from '../seal/supervisor/owner.ts';
+import { recordSealUser } from '../seal/supervisor/owner.ts';
 import { ServerSeal } from '../seal/supervisor/server-seal.ts';
 import { backupBucket } from '../settings/backup.ts';
-import { remoteHsmHosts } from '../settings/hsm-hosts.ts';
 import type { Reloaded } from '../settings/live.ts';
 import { reloadSettings } from '../settings/reload.ts';
 import type { Settings } from '../settings/settings.ts';
 import { volumeAddress } from '../settings/volumes.ts';
-import { VOLUME_HOST } from '../volume-host/layout.ts';
 import { createLog } from '../wire/process-log.ts';
 import { removeAbandonedScratch } from './drill/scratch.ts';
 import type { Addresses } from './ipc.ts';
 import { type NodePlace, placeNodes, superviseNodes } from './local-nodes.ts';
-import { checkFirstStart, checkNodeStart, requireWholeFolder } from './preflight.ts';
+import { checkEveryStart, checkFirstStart, holdsData, requireWholeFolder } from './preflight.ts';
 
 const { NODE_COMPILE_CACHE, NODE_EXTRA_CA_CERTS } = process.env;
 const frontEnvironment = {
@@ -69,14 +65,8 @@ export async function serve(
   read: () => Settings,
   settingsFile: () => string | undefined,
 ): Promise<RunningServer> {
-  if (settings.init !== null) await checkInit(settings.init);
-  if (settings.store !== null) checkNodeStart(settings);
-  await refuseEarlierFolder(settings.data);
-  if (settings.store === null && !holdsData(settings.data) && !isReplacing(settings.data))
-    requireUnusedSeal(settings.seal, settings.data);
+  await checkEveryStart(settings);
   await checkFirstStart(settings);
-  for (const { key } of remoteHsmHosts(settings)) (await readPresharedKey(key)).fill(0);
-  if (settings.volumeHost !== null) (await readPresharedKey(settings.volumeHostKey, VOLUME_HOST)).fill(0);
   const { data, unlock } = await withDiskSpace(
     settings.data,
     () => claimDataFolder(settings),
@@ -163,12 +153,6 @@ async function unseal(seal: ServerSeal, settings: Settings): Promise<boolean> {
   }
 }
 
-/** Validates the init file, or rejects with InitError. The validator is imported lazily because it is slow to load. */
-async function checkInit(path: string): Promise<void> {
-  const { readInit } = await import('../operator/init/file.ts');
-  readInit(path);
-}
-
 /** Marks and locks the folder, and creates the seal of a new one. */
 async function claimDataFolder(settings: Settings): Promise<{ data: string; unlock: () => void }> {
   const { path: data } = await openDataFolder(settings.data);
@@ -221,9 +205,3 @@ function stopWithParent(stop: () => void): void {
   process.channel.unref();
   if (!process.connected) stop();
 }
-
-/**
- * Whether the folder has data. Then a missing seal must not be replaced by a new one, which could not open the data.
- */
-const holdsData = (data: string): boolean =>
-  ['lockholm.db', 'journal'].some((name) => existsSync(join(data, name)));

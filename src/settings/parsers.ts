@@ -159,3 +159,11 @@ export const issuers: Parser<readonly string[]> = (raw) => {
     return issuer;
   });
 };
+
+/** Parses an HTTPS address without a path. An empty one is null. */
+export const httpsOrigin: Parser<string | null> = (raw) => {
+  if (raw === '') return null;
+  const url = URL.parse(String(raw));
+  if (url?.protocol === 'https:' && url.href === `${url.origin}/`) return url.origin;
+  throw new NotAllowed('an address without a path, such as https://keys.example.com:4566');
+};

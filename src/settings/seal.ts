@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import { parseKeyUri } from '../core/pkcs11-uri.ts';
-import { type Parser, path } from './parsers.ts';
+import { optionalPath, type Parser, path } from './parsers.ts';
 import { NotAllowed } from './problems.ts';
 import { row, type SettingRow } from './row.ts';
 
@@ -44,6 +44,16 @@ export const sealRows: readonly SettingRow[] = [
     default: '',
     defaultText: 'none',
     parse: optionalKeyUri,
+    reloads: true,
+    needsApproval: false,
+    isShared: false,
+  }),
+  row('recoveryFolder', {
+    takes: '<folder>',
+    description: 'where `lockholm doctor` looks for the copy of the seal; its disk need not stay connected',
+    default: '',
+    defaultText: 'none',
+    parse: optionalPath,
     reloads: true,
     needsApproval: false,
     isShared: false,

@@ -88,6 +88,22 @@ function refuseOpenDev({ dev, devOpen, listen, consoleListen }: Settings): void 
   ]);
 }
 
+/** Returns the certificates, keys and passwords that the server reads from files of the operator. */
+export const namedFiles = (settings: Settings): readonly string[] =>
+  [
+    settings.tlsCert,
+    settings.tlsKey,
+    settings.xksTlsCert,
+    settings.xksTlsKey,
+    settings.xksClientCa,
+    settings.storePasswordFile,
+    settings.objectsCa,
+    settings.objectsCredentials,
+    settings.backupCa,
+    settings.backupCredentials,
+    settings.attestationRoots,
+  ].filter((path) => path !== null);
+
 /** Deep-freezes the settings in place and returns them. */
 export function freezeSettings(settings: Settings): Settings {
   const freeze = (value: unknown): void => {

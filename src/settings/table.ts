@@ -12,6 +12,7 @@ import { objectRows } from './objects.ts';
 import {
   devices,
   flag,
+  httpsOrigin,
   integer,
   issuers,
   listenAddress,
@@ -51,6 +52,17 @@ export const settingRows: readonly SettingRow[] = [
     default: '127.0.0.1:4566',
     parse: listenAddress,
     needsApproval: false,
+    isShared: false,
+  }),
+  row('publicUrl', {
+    takes: '<url>',
+    description:
+      'the address at which clients reach the server, for join files and the certificate of --tls auto',
+    default: '',
+    defaultText: 'that of --listen',
+    parse: httpsOrigin,
+    // New tenants send their plaintext to this address.
+    needsApproval: true,
     isShared: false,
   }),
   row('adminListen', {

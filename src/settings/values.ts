@@ -15,6 +15,8 @@ export interface Settings extends ServiceSettings {
   /** The number of nodes that this `lockholm serve` runs. */
   readonly nodes: number;
   readonly listen: ListenAddress;
+  /** An origin. Null: derived from `listen`. */
+  readonly publicUrl: string | null;
   /** The address of metrics and probes; null if they are off. */
   readonly adminListen: ListenAddress | null;
   /** Null: the default address, if it is free. */
@@ -66,6 +68,8 @@ export interface Settings extends ServiceSettings {
   readonly sealCommand: string | null;
   /** A PKCS#11 URI. */
   readonly sealPkcs11: string | null;
+  /** Absolute path of the folder with the seal's copy. The server never opens it. */
+  readonly recoveryFolder: string | null;
   readonly logLevel: Level;
   /** Bytes. */
   readonly journalSegmentSize: number;

@@ -71,7 +71,7 @@ test('each problem of an init file is reported with its line', async () => {
   assert.match(problems('a: 1\n  b: 2\n')[0] ?? '', /^[12]: /);
   assert.deepEqual(problems('account: 000000000000\n---\naccount: 012345678901\n'), []);
 
-  const { code, stderr } = await lockholm(['init', 'check', write('wrong.yaml', 'key: []\n')]);
+  const { code, stderr } = await lockholm(['serve', '--check', '--init', write('wrong.yaml', 'key: []\n')]);
   assert.deepEqual(
     [code, stderr],
     [2, `lockholm: ${join(folder, 'wrong.yaml')}:1: key is not a known member\n`],

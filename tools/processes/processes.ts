@@ -25,7 +25,7 @@ export interface Process {
 export const processes: readonly Process[] = [
   {
     name: 'supervisor (`lockholm serve`)',
-    entries: ['main.ts', 'cli/serve.ts', 'server/serve.ts', 'server/temporary-folder.ts'],
+    entries: ['main.ts', 'cli/serve.ts', 'server/serve.ts', 'server/check.ts', 'server/temporary-folder.ts'],
     secrets:
       'The root key and what is derived from it: the host secrets of HSMs and the backup key. The keys of slots, the shares of custodians, ' +
       'the settings, the pre-shared keys of hosts, and the secrets in init files. It loads the services to check those files.',
@@ -130,7 +130,7 @@ export const processes: readonly Process[] = [
     entries: ['main.ts', ...parseFile('main.ts').onDemand.filter((path) => !path.startsWith('server/'))],
     secrets:
       'What their user gives or receives: access keys, HSM passwords, unlock codes, shares, key material to import, and the blocks of a connected ' +
-      'volume. `seal create`, `backup restore` with a seal, and `backup` with a repository in a bucket, have the root key. `backup restore` and `upgrade` open the database.',
+      'volume. `init`, `doctor`, `seal create`, `backup restore` with a seal, and `backup` with a repository in a bucket, have the root key. `backup restore` and `upgrade` open the database.',
     opens: ['the seal', 'S3 objects', 'volumes', 'backups in a bucket'],
   },
 ];

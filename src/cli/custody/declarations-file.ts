@@ -67,7 +67,12 @@ export class DeclarationsFile {
     }
   }
 
-  /** The file keeps its owner and mode: the server may run as another user. */
+  /** Sets a setting other than `facts`. */
+  set(key: string, value: string): void {
+    this.#document.set(key, value);
+  }
+
+  /** The file keeps its owner, group and mode: the server may run as another user. */
   async write(): Promise<void> {
     const path = this.isNew ? this.#path : await realpath(this.#path);
     const before = this.isNew ? undefined : await stat(path);
@@ -76,7 +81,9 @@ export class DeclarationsFile {
       this.#document.toString({ lineWidth: 0 }),
       (before?.mode ?? 0o600) & 0o777,
     );
-    if (before !== undefined && before.uid !== process.getuid?.()) await chown(path, before.uid, before.gid);
+    const after = await stat(path);
+    if (before !== undefined && (before.uid !== after.uid || before.gid !== after.gid))
+      await chown(path, before.uid, before.gid);
   }
 }
 

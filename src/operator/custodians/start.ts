@@ -55,8 +55,14 @@ export async function openCustodians(
       const stored = await loadRules(parts);
       if (stored === undefined) return undefined;
       const { settings: signed = {}, serial } = stored.value;
-      // Rules from before these settings existed have approved no device, no host, and the default grace period.
-      const settings: JsonObject = { devices: [], 'volume-host': null, 'objects-grace-days': 30, ...signed };
+      // Rules from before these settings existed have approved no device, no host or address, and the default grace period.
+      const settings: JsonObject = {
+        devices: [],
+        'volume-host': null,
+        'public-url': null,
+        'objects-grace-days': 30,
+        ...signed,
+      };
       approved = settings;
       const fixed = guarded.filter(({ key }) => key !== ROOTS && key in settings);
       live.override(Object.fromEntries(fixed.map(({ key, name }) => [name, settings[key]])));

@@ -17,7 +17,7 @@ import {
 } from '../../platform/service/operator/shapes.ts';
 import { hasKeyInClearIn, sealShape } from '../../seal/state.ts';
 import { hsmStatusMembers } from '../../services/cloudhsm/index.ts';
-import type { OperatorParts, ServerFacts } from '../parts.ts';
+import type { AccessSettings, OperatorParts, ServerFacts } from '../parts.ts';
 
 export type Status = ValueOf<typeof output>;
 
@@ -105,9 +105,11 @@ const output = structure(
       ['Failing', 'Message', 'LockDelayHours'],
     ),
     Facts: listOf(fact),
+    /** What is in force, for `lockholm doctor`. `Dev` is set if the data was created with `--dev`. */
+    Access: structure({ Dev: flag, AnonymousRequests: count, TrustedProxies: listOf(text), AdminHost: text }),
     ...hsmStatusMembers,
   },
-  ['AdminEndpoint', 'Checkpoint', 'Database', 'DiskProblem', 'Domain', 'Nodes', 'ObjectBucket'],
+  ['Access', 'AdminEndpoint', 'Checkpoint', 'Database', 'DiskProblem', 'Domain', 'Nodes', 'ObjectBucket'],
 );
 
 /** Returns the state of the server and its parts, for `lockholm status`. */
@@ -182,6 +184,7 @@ export const getStatus = (parts: OperatorParts) =>
         // A row that cannot be read must not hide the rest of the status.
         Jobs: jobs(parts.jobs.status(), await parts.clockGuard.unconfirmedMs().catch(() => 0)),
         Facts: server.facts().map(declared),
+        ...(server.access && { Access: describeAccess(server.access()) }),
         ...hsms,
       };
     },
@@ -214,6 +217,13 @@ async function describeNodes({ name, election }: NonNullable<ServerFacts['node']
     };
   });
 }
+
+const describeAccess = ({ dev, anonymousRequests, trustedProxies, adminListen }: AccessSettings) => ({
+  Dev: dev,
+  AnonymousRequests: anonymousRequests,
+  TrustedProxies: trustedProxies,
+  AdminHost: adminListen?.host ?? '',
+});
 
 function describeDatabase({ name, space }: NonNullable<ServerFacts['database']>) {
   const { bytes, total } = space.free;

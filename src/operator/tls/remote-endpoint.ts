@@ -32,7 +32,8 @@ export async function remoteEndpoint(
   return last?.verify(last.publicKey) ? { endpoint, ca: last.toString() } : { endpoint };
 }
 
-function isFor(certificate: X509Certificate, url: URL): boolean {
+/** Whether the certificate is valid for the host of the URL. */
+export function isFor(certificate: X509Certificate, url: URL): boolean {
   const host = url.hostname.replace(/^\[|\]$/g, '');
   return (isIP(host) ? certificate.checkIP(host) : certificate.checkHost(host)) !== undefined;
 }

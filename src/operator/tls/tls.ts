@@ -1,6 +1,7 @@
 /** The sources of the certificates with which the server listens. */
 
 import { DAY_MS } from '../../core/clock.ts';
+import { messageOf } from '../../core/errors.ts';
 import { FIRST_ACCOUNT } from '../../core/ids.ts';
 import { certificateFiles, type TrustSource } from '../../platform/files/trust/material.ts';
 import { type TlsCertificate, Validity } from '../../platform/files/trust/validity.ts';
@@ -11,7 +12,7 @@ const RENEWAL_MS = 14 * DAY_MS;
 
 /** Returns the source of the API's certificate; undefined for plain HTTP. */
 export async function apiCertificate(settings: Settings): Promise<TrustSource<TlsCertificate> | undefined> {
-  const { tls, tlsCert, tlsKey, listen, data, s3Domain } = settings;
+  const { tls, tlsCert, tlsKey, listen, data, s3Domain, publicUrl } = settings;
   if (tlsCert !== null && tlsKey !== null) return serverFiles('--tls', tlsCert, tlsKey);
   if (tls === 'off') return undefined;
   const authority = await openLocalAuthority(data);
@@ -20,6 +21,7 @@ export async function apiCertificate(settings: Settings): Promise<TrustSource<Tl
     '*.localhost',
     `${FIRST_ACCOUNT}.localhost`,
     ...(isAny(listen.host) ? [] : [listen.host]),
+    ...(publicUrl === null ? [] : [new URL(publicUrl).hostname.replace(/^\[|\]$/g, '')]),
     ...(s3Domain === null ? [] : [s3Domain, `*.${s3Domain}`]),
   ];
   let issued = { at: Date.now(), certificate: authority.issue(names) };
@@ -37,5 +39,21 @@ export async function apiCertificate(settings: Settings): Promise<TrustSource<Tl
 /** `flag` begins the names of the two settings. */
 export const serverFiles = (flag: string, cert: string, key: string): TrustSource<TlsCertificate> =>
   certificateFiles(`${flag}-cert ${cert} and ${flag}-key ${key}`, cert, key, 'servers');
+
+/** Throws if clients would refuse a certificate that the settings name, or if its key is not the right one. */
+export function checkServerFiles({ tlsCert, tlsKey, xksTlsCert, xksTlsKey }: Settings): void {
+  const sources = [
+    ...(tlsCert && tlsKey ? [serverFiles('--tls', tlsCert, tlsKey)] : []),
+    ...(xksTlsCert && xksTlsKey ? [serverFiles('--xks-tls', xksTlsCert, xksTlsKey)] : []),
+  ];
+  for (const source of sources) {
+    try {
+      const problem = source.check(source.read()).problem(Date.now());
+      if (problem !== undefined) throw new Error(problem);
+    } catch (cause) {
+      throw new Error(`${source.name} cannot be used: ${messageOf(cause)}`, { cause });
+    }
+  }
+}
 
 const isAny = (host: string): boolean => host === '0.0.0.0' || host === '::';

@@ -1,6 +1,6 @@
 /** Writes files atomically and durably, so that both their content and their name survive a power cut. */
 import { constants, fstatSync, statSync } from 'node:fs';
-import { type FileHandle, open, readFile, rename, rm } from 'node:fs/promises';
+import { copyFile, type FileHandle, link, open, readFile, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { ignoreMissing } from './missing-files.ts';
 
@@ -62,10 +62,23 @@ export async function writeDurably(file: FileHandle, bytes: Buffer, position: nu
  * Atomically creates or replaces `path`: a reader sees either the old or the new content. `mode` is applied regardless
  * of the umask. If writing fails, the old content is intact and the temporary file is removed.
  */
-export async function replaceFileDurably(
+export const replaceFileDurably = (path: string, bytes: Uint8Array | string, mode: number): Promise<void> =>
+  placeFile(path, bytes, mode, rename);
+
+/** Like `replaceFileDurably`, but rejects if `path` exists. */
+export const createFileDurably = (path: string, bytes: Uint8Array | string, mode: number): Promise<void> =>
+  placeFile(path, bytes, mode, async (temporary) => {
+    // Unlike a rename, a link never replaces a file. FAT, which most removable disks have, has no links.
+    await link(temporary, path).catch(() => copyFile(temporary, path, constants.COPYFILE_EXCL));
+    await syncFile(path);
+    await rm(temporary);
+  });
+
+async function placeFile(
   path: string,
   bytes: Uint8Array | string,
   mode: number,
+  place: (temporary: string, path: string) => Promise<void>,
 ): Promise<void> {
   const temporary = `${path}.${process.pid}.new`;
   await rm(temporary, { force: true });
@@ -78,7 +91,7 @@ export async function replaceFileDurably(
     } finally {
       await handle.close();
     }
-    await rename(temporary, path);
+    await place(temporary, path);
   } catch (error) {
     await rm(temporary, { force: true });
     throw error;

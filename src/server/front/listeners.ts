@@ -64,7 +64,12 @@ export async function startListening(front: ServingFront) {
   const signatures = authenticatorOf(front, ensure);
   const operator = await startOperator(monitoring, {
     endpoint: () => endpoint,
-    remoteEndpoint: (given) => remoteEndpoint(settings, { local: endpoint, chain: tls?.current.cert, given }),
+    remoteEndpoint: (given) =>
+      remoteEndpoint(settings, {
+        local: endpoint,
+        chain: tls?.current.cert,
+        given: given ?? settings.publicUrl ?? undefined,
+      }),
     adminEndpoint,
     region,
   });

@@ -54,6 +54,7 @@ async function serverFacts(front: MonitoredFront, endpoints: Endpoints): Promise
     data: settings.data,
     seal: front.seal,
     facts: () => live.current.facts,
+    access: () => ({ ...live.current, dev: front.custodians.isDev }),
     ...(settings.objects !== null && { objectBucket: `${settings.objects} at ${settings.objectsEndpoint}` }),
     node: front.joined,
     database: postgres && databaseSpace && { name: postgres.database.name, space: databaseSpace },

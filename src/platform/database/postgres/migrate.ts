@@ -68,6 +68,22 @@ export async function upgrade(address: PostgresAddress): Promise<Readonly<Record
 
 /** Creates the schema in a new database. An existing one is never migrated here, because older nodes may be using it. */
 export async function ensureSchema(database: Database): Promise<void> {
+  await requireSupportedServer(database);
+  if ((await readSupportedSchema(database)) === 0) await migrate(database);
+}
+
+/** Whether no server has used the database. It changes nothing. Rejects with StoreError if no server could. */
+export async function isNewDatabase(address: PostgresAddress): Promise<boolean> {
+  const database = new Database(address);
+  try {
+    await requireSupportedServer(database);
+    return (await readSchema(database)) === 0;
+  } finally {
+    await database.close();
+  }
+}
+
+async function requireSupportedServer(database: Database): Promise<void> {
   const [server] = await database.query<{ major: number; encoding: string }>(
     "SELECT current_setting('server_version_num')::int / 10000 AS major, current_setting('server_encoding') AS encoding",
   );
@@ -76,5 +92,4 @@ export async function ensureSchema(database: Database): Promise<void> {
       'unavailable',
       `database ${database.name} must run PostgreSQL ${OLDEST_POSTGRES} or newer, with the encoding UTF8`,
     );
-  if ((await readSupportedSchema(database)) === 0) await migrate(database);
 }

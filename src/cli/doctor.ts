@@ -1,0 +1,78 @@
+import { type Command, Option } from 'commander';
+import { messageOf } from '../core/errors.ts';
+import { accessChecks } from './doctor/access.ts';
+import {
+  type Check,
+  type DoctorParts,
+  examine,
+  type Finding,
+  problem,
+  type Subject,
+} from './doctor/check.ts';
+import { dataChecks } from './doctor/data.ts';
+import { operationChecks } from './doctor/operation.ts';
+import { EXIT_FAILURE } from './failure.ts';
+import { print, printJson, printLines } from './output.ts';
+import { addServerOptions, givenFlags } from './program.ts';
+
+const checks: Readonly<Record<string, Check>> = { ...operationChecks, ...dataChecks, ...accessChecks };
+
+type NamedFinding = Finding & { readonly Check: string };
+
+/** Registers `lockholm doctor`: docs/operate/production.md. */
+export function registerDoctor(program: Command, parts: DoctorParts): void {
+  addServerOptions(program.command('doctor'))
+    .summary('check that a server is fit for real data')
+    .description('check that a server is fit for real data, also while it is down; changes nothing')
+    .addOption(
+      new Option('--accept <checks...>', 'show their problems, but do not fail').choices(Object.keys(checks)),
+    )
+    .addHelpText(
+      'after',
+      '\nIt exits with 0 if it finds no problem, 1 if it finds one, and 2 if the settings are invalid.',
+    )
+    .action(async ({ accept = [], json }: { accept?: readonly string[]; json?: boolean }, self: Command) => {
+      const Findings = await runChecks(await examine(givenFlags(self), parts), accept);
+      const problems = Findings.filter(({ Level }) => Level === 'problem').length;
+      if (json) printJson({ Clean: problems === 0, Findings });
+      else showFindings(Findings, problems);
+      if (problems > 0) process.exitCode = EXIT_FAILURE;
+    });
+}
+
+/** Returns at least one finding for each check. A check that cannot be completed is a problem. */
+export async function runChecks(
+  subject: Subject,
+  accepted: readonly string[],
+): Promise<readonly NamedFinding[]> {
+  const all: NamedFinding[] = [];
+  for (const [Check, check] of Object.entries(checks)) {
+    const found = await Promise.try(check, subject).catch((error: unknown) =>
+      problem(`This could not be checked: ${messageOf(error)}`, `sudo ${subject.command('doctor')}`),
+    );
+    const findings = [found].flat().filter((each) => each !== false);
+    if (findings.length === 0) all.push({ Check, Level: 'ok' });
+    for (const each of findings)
+      all.push({
+        Check,
+        ...each,
+        ...(each.Level === 'problem' && accepted.includes(Check) && { Level: 'accepted' }),
+      });
+  }
+  return all;
+}
+
+function showFindings(findings: readonly NamedFinding[], problems: number): void {
+  const at = (level: Finding['Level']) => findings.filter(({ Level }) => Level === level);
+  print(
+    `Passed: ${
+      at('ok')
+        .map(({ Check }) => Check)
+        .join(', ') || 'nothing'
+    }.`,
+  );
+  for (const { Level, Check, Detail, Command } of [...at('note'), ...at('accepted'), ...at('problem')])
+    printLines(['', `${Level.toUpperCase()} ${Check}: ${Detail}`, `  ${Command}`]);
+  const count = `${problems || 'No'} ${problems === 1 ? 'problem' : 'problems'}`;
+  print(`\n${count}. What only a person can check is in docs/operate/checklist.md.`);
+}

@@ -1,0 +1,147 @@
+/** Checks that others are kept out. */
+import { existsSync, readFileSync } from 'node:fs';
+import { hostname } from 'node:os';
+import { join } from 'node:path';
+import { OPERATOR } from '../../custody/facts.ts';
+import { parseSignedFile } from '../../operator/custodians/documents.ts';
+import { authorityPath } from '../../operator/tls/authority-files.ts';
+import { shareDisk } from '../../platform/files/disks.ts';
+import { listIfExists } from '../../platform/files/missing-files.ts';
+import { Validity } from '../../platform/files/trust/validity.ts';
+import { dateProblem } from '../../platform/service/custodians/actions.ts';
+import { fetchCustodians } from '../custodians/show.ts';
+import { filesBeside } from '../init/layout.ts';
+import { quoteForShell } from '../output.ts';
+import { type Check, needsServer, note, problem, type Subject } from './check.ts';
+
+const credentials: Check = async ({ settings: { data, recoveryFolder } }) => {
+  const folders = [
+    data,
+    ...(recoveryFolder !== null && shareDisk(recoveryFolder, data) ? [recoveryFolder] : []),
+  ];
+  const paths: string[] = [];
+  for (const folder of folders)
+    for (const name of await listIfExists(folder))
+      if (name.startsWith('credentials')) paths.push(join(folder, name));
+  return paths.map((path) =>
+    problem(
+      `${path} has a root access key in clear, on the disk of the data.`,
+      `mv ${quoteForShell(path)} /REMOVABLE-DISK/`,
+    ),
+  );
+};
+
+const tls: Check = (subject) => {
+  const { settings, status, set } = subject;
+  const isPlain =
+    (settings.tls === 'off' && settings.tlsCert === null) || status?.Endpoint.startsWith('http:');
+  if (!isPlain) return checkExpiry(subject);
+  const mend =
+    settings.store === null && settings.tlsCert === null
+      ? set('tls=auto')
+      : set('tls-cert=FILE', 'tls-key=FILE');
+  return settings.trustedProxies.length > 0
+    ? note('The server uses plain HTTP. Make sure that only your proxy reaches it.', mend)
+    : problem('Clients use plain HTTP.', mend);
+};
+
+/** The server renews the certificate of `tls: auto`, so only its authority can expire. */
+function checkExpiry({ settings: { tlsCert, data }, command, set }: Subject) {
+  const path = tlsCert ?? authorityPath(data);
+  if (tlsCert === null && !existsSync(path)) return false;
+  const validity = new Validity(readFileSync(path, 'utf8'), tlsCert === null ? 'authorities' : 'servers');
+  const reason = validity.problem(Date.now()) ?? validity.warning(Date.now());
+  const mend = tlsCert === null ? command('admin', 'reload') : set('tls-cert=NEW-FILE', 'tls-key=NEW-FILE');
+  return reason !== undefined && problem(`Renew ${path}: ${reason}.`, mend);
+}
+
+/** A network of more than 65,536 IPv4 addresses, or more than one IPv6 site, is not only a proxy's. */
+const isWide = (network: string): boolean =>
+  Number(network.split('/')[1]) < (network.includes(':') ? 48 : 16);
+
+const proxies: Check = ({ settings, status, set }) => {
+  const wide = [...settings.trustedProxies, ...(status?.Access?.TrustedProxies ?? [])].find(isWide);
+  return (
+    wide !== undefined &&
+    problem(`Every client in ${wide} can claim any address, and HTTPS.`, set('trusted-proxies=ADDRESS'))
+  );
+};
+
+const anonymous: Check = ({ settings, status, command, set }) =>
+  Math.max(settings.anonymousRequests, status?.Access?.AnonymousRequests ?? 0) > 0 &&
+  problem(
+    'Buckets can be made public. If you want that, add --accept anonymous.',
+    `${set('anonymous-requests=0')} && ${command('admin', 'reload')}`,
+  );
+
+const dev: Check = (subject) => {
+  const access = subject.status?.Access;
+  if (subject.settings.dev || access?.Dev)
+    return problem(
+      'This server was created with --dev, which checks no signature. Set up a new one.',
+      'lockholm init',
+    );
+  return access === undefined && needsServer(subject);
+};
+
+const facts: Check = ({ settings, status, command }) => {
+  const missing = missingFacts(settings.facts);
+  if (missing !== '')
+    return problem(`The custody report does not know ${missing}.`, command('custody', 'declare'));
+  return (
+    status !== undefined &&
+    missingFacts(status.Facts.map(({ Fact, About }) => ({ fact: Fact, about: About }))) !== '' &&
+    problem('The declared facts are not in force.', command('admin', 'reload'))
+  );
+};
+
+function missingFacts(
+  declared: readonly { fact: string; about: Readonly<Record<string, string>> }[],
+): string {
+  const parties = (name: string) =>
+    declared.flatMap(({ fact, about: { host = 'this', party = '' } }) =>
+      fact === name && ['this', hostname()].includes(host) ? party : [],
+    );
+  const [roots, providers, underLaw] = [parties('root'), parties('provider'), parties('law')];
+  const needLaw = [OPERATOR, ...providers.filter((party) => party !== 'root' && !roots.includes(party))];
+  return [
+    ...(roots.length === 0 ? ['who administers this machine'] : []),
+    ...(providers.length === 0 ? ['whose machine it is'] : []),
+    ...needLaw.filter((party) => !underLaw.includes(party)).map((party) => `the law of "${party}"`),
+  ].join(', nor ');
+}
+
+const REQUEST = ['--request', 'FILE', '--by', 'NAME', '--reason', 'TEXT'];
+
+const custodians: Check = async (subject) => {
+  const { settings, status, file, command } = subject;
+  if (status === undefined) return needsServer(subject);
+  const found = await fetchCustodians(settings.data);
+  if (found !== null)
+    return (
+      !(Date.parse(status.SealState.Rotated ?? '') > found.established) &&
+      note(
+        'With the present seal, a backup from before the custodians starts without them.',
+        command('seal', 'rotate', ...REQUEST),
+      )
+    );
+  const prepared = file === undefined ? undefined : filesBeside(file);
+  if (prepared === undefined || !existsSync(prepared.rules))
+    return note(
+      'Each operator acts alone. If there are several, appoint custodians.',
+      command('custodians', 'init', 'RULES', ...REQUEST),
+    );
+  const { rules, request } = prepared;
+  return existsSync(request) &&
+    !dateProblem(parseSignedFile(readFileSync(request, 'utf8')).statement, Date.now())
+    ? problem(
+        'The rules are not in force. Once every custodian has signed:',
+        command('custodians', 'run', request),
+      )
+    : problem(
+        'The rules are not in force, and need a new request.',
+        command('custodians', 'init', rules, ...REQUEST),
+      );
+};
+
+export const accessChecks = { credentials, tls, proxies, anonymous, dev, facts, custodians };

@@ -1,0 +1,92 @@
+/** What the checks of `lockholm doctor` are given, and what they return. */
+import { spawnSync } from 'node:child_process';
+import { resolve } from 'node:path';
+import { messageOf } from '../../core/errors.ts';
+import type { Status } from '../../operator/operations/get-status.ts';
+import type { SealState } from '../../seal/state.ts';
+import type { Settings } from '../../settings/settings.ts';
+import { callOperator, OperatorFailure } from '../operator-client.ts';
+import { quoteForShell } from '../output.ts';
+import type { Flags } from '../program.ts';
+import { findSettingsFile, SYSTEM_FILE } from '../settings-file.ts';
+
+export interface Finding {
+  /** A `note` is what could not be determined, or depends on the operator's situation. Only a `problem` fails. */
+  readonly Level: 'ok' | 'note' | 'accepted' | 'problem';
+  readonly Detail?: string;
+  /** A line for a shell. The operator replaces words in capitals. */
+  readonly Command?: string;
+}
+
+export const problem = (Detail: string, Command: string): Finding => ({ Level: 'problem', Detail, Command });
+export const note = (Detail: string, Command: string): Finding => ({ Level: 'note', Detail, Command });
+
+/** `false` stands for no finding. */
+type Findings = Finding | false | readonly (Finding | false)[];
+export type Check = (subject: Subject) => Findings | Promise<Findings>;
+
+/** The code of the server that the command needs. */
+export interface DoctorParts {
+  settings(flags: Flags): Settings;
+  startProblems(settings: Settings): Promise<readonly string[]>;
+  describeSeal(settings: Settings): Promise<SealState>;
+}
+
+export interface Subject {
+  /** The next start uses these. A running server may have others, so checks look at its status too. */
+  readonly settings: Settings;
+  readonly status: Status | undefined;
+  /** Why there is no status. `isRunning` is set for a server that is sealed, held or without its database. */
+  readonly outage: { readonly reason: string; readonly isRunning: boolean } | undefined;
+  readonly startProblems: readonly string[];
+  /** The seal of the running server, and that of the settings, as far as they can be read. */
+  readonly seals: readonly SealState[];
+  /** The absolute path of the settings file. */
+  readonly file: string | undefined;
+  /** The options of `systemctl` that select the server's service manager. */
+  readonly manager: readonly string[];
+  /** Returns the output of a program of the system, or undefined if it is missing or fails. */
+  query(program: string, ...args: readonly string[]): string | undefined;
+  /** Returns a line that runs `lockholm` on this server. */
+  command(...words: readonly string[]): string;
+  /** Returns a line that changes settings, each given as NAME=VALUE. */
+  set(...pairs: readonly string[]): string;
+}
+
+/** Collects what the checks share. It rejects only if the settings are invalid. */
+export async function examine(flags: Flags, parts: DoctorParts): Promise<Subject> {
+  const settings = parts.settings(flags);
+  const named = findSettingsFile(flags.config);
+  const file = named === undefined ? undefined : resolve(named);
+  let outage: Subject['outage'];
+  const status = await callOperator(settings.data, 'GetStatus', {}).catch((error: unknown) => {
+    outage = { reason: messageOf(error), isRunning: error instanceof OperatorFailure };
+    return undefined;
+  });
+  const config = file === undefined ? [] : ['--config', file];
+  const data = parts.settings({ config: file }).data === settings.data ? [] : ['--data', settings.data];
+  const line = (...words: readonly string[]) => ['lockholm', ...words].map(quoteForShell).join(' ');
+  // The start's problems have the reason for an unreadable seal.
+  const seal = await parts.describeSeal(settings).catch(() => undefined);
+  return {
+    settings,
+    status,
+    outage,
+    file,
+    startProblems: await parts.startProblems(settings),
+    seals: [status?.SealState, seal].filter((each) => each !== undefined),
+    manager: file === SYSTEM_FILE ? [] : ['--user'],
+    query,
+    command: (...words) => line(...words, ...config, ...data),
+    set: (...pairs) => line('admin', 'set', ...pairs, ...config),
+  };
+}
+
+/** The finding of a check that only a running server can answer. */
+export const needsServer = ({ command }: Subject): Finding =>
+  note('This can be checked only while a server of this release runs.', command('doctor'));
+
+function query(program: string, ...args: readonly string[]): string | undefined {
+  const { status, stdout } = spawnSync(program, args, { encoding: 'utf8', timeout: 10_000 });
+  return status === 0 ? stdout.trim() : undefined;
+}

@@ -1,0 +1,115 @@
+/** Checks that the data would survive the loss of a disk, and that the thief of one could not read it. */
+import { existsSync, readFileSync, statSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { readLastDrill } from '../../backup/drill-record.ts';
+import { DAY_MS } from '../../core/clock.ts';
+import { isBucketUrl } from '../../platform/bucket/settings.ts';
+import { isInMemory, shareDisk } from '../../platform/files/disks.ts';
+import { openingSlots, otherSeals, type SealState } from '../../seal/state.ts';
+import type { Settings } from '../../settings/settings.ts';
+import { quoteForShell } from '../output.ts';
+import { type Check, note, problem, type Subject } from './check.ts';
+
+const DRILL_DAYS = 90;
+
+/** Returns the folder on the same disk as `path` that the seal opens, if any. A node's own folder has no keys. */
+export function findDataBeside(path: string, { data, store, backup }: Settings): string | undefined {
+  const folders = [
+    ...(store === null ? [data] : []),
+    ...(backup === null || isBucketUrl(backup) ? [] : [backup]),
+  ];
+  return folders.find((folder) => shareDisk(path, folder));
+}
+
+/** As in the custody report, a slot's program counts as being on the disk unless the operator declared otherwise. */
+const opensAlone = ({ Kind, OffDisk }: { readonly Kind: string; readonly OffDisk: boolean }): boolean =>
+  Kind !== 'quorum' && !OffDisk;
+
+const seal: Check = ({ seals, settings, command, set }) => {
+  if (seals.length === 0) return problem(`${settings.seal} cannot be read.`, command('serve', '--check'));
+  const files = seals.flatMap((state) => [
+    { Path: state.Path, Slots: openingSlots({ ...state, Retired: [], Copies: [] }) },
+    ...otherSeals(state),
+  ]);
+  const paths = new Set(files.filter(({ Slots }) => Slots.some(opensAlone)).map(({ Path }) => Path));
+  return [...paths].map((path) => {
+    const folder = findDataBeside(path, settings);
+    const mend = seals.some(({ Path }) => Path === path)
+      ? `mv ${quoteForShell(path)} /OTHER-DISK/seal && ${set('seal=/OTHER-DISK/seal')}`
+      : `mv ${quoteForShell(path)} /REMOVABLE-DISK/`;
+    return (
+      folder !== undefined && problem(`${path} is on the same disk as ${folder}, so a thief gets both.`, mend)
+    );
+  });
+};
+
+const sealCopy: Check = (subject) => {
+  const { settings, set } = subject;
+  const { seal: path, recoveryFolder: folder } = settings;
+  const name = set('recovery-folder=/REMOVABLE-DISK');
+  if (folder === null)
+    return problem(
+      'No copy of the seal is known. Without the seal, no backup can be restored.',
+      `cp ${quoteForShell(path)} /REMOVABLE-DISK/seal && ${name}`,
+    );
+  const copy = join(folder, 'seal');
+  const renew = `cp --backup=numbered ${quoteForShell(path)} ${quoteForShell(copy)}`;
+  if (!existsSync(copy)) return checkAbsentCopy(subject, copy, renew);
+  const move = `mv ${quoteForShell(folder)}/* /REMOVABLE-DISK/ && ${name}`;
+  const beside = findDataBeside(copy, settings) ?? (shareDisk(copy, path) ? dirname(path) : undefined);
+  return [
+    !readFileSync(copy).equals(readFileSync(path)) &&
+      problem(`${copy} differs from the present seal.`, renew),
+    beside !== undefined && problem(`${copy} is on the same disk as ${beside}.`, move),
+    isInMemory(copy) && problem(`${copy} is in memory, and a reboot erases it.`, move),
+  ];
+};
+
+const hasChanged = ({ Generation, Slots, RemovedSlots }: SealState): boolean =>
+  Generation > 1 || Slots.length + RemovedSlots.length > 1;
+
+/** The copy belongs in a safe. Then only a drill with it shows that it is current. */
+async function checkAbsentCopy({ settings, seals, command }: Subject, copy: string, renew: string) {
+  const last = await readLastDrill(settings.data);
+  if (last?.passed && last.seal === copy && last.time > statSync(settings.seal).mtimeMs) return false;
+  const prove = command('backup', 'drill', '--seal', copy);
+  return seals.some(hasChanged)
+    ? problem('The seal has changed, and its copy may be outdated. Connect its disk:', `${renew} && ${prove}`)
+    : note(`${copy} is not connected, and the last drill did not prove it.`, prove);
+}
+
+const backup: Check = ({ settings: { backup: path, data, store }, set }) => {
+  const mend = `lockholm backup init /OTHER-DISK/backup && ${set('backup=/OTHER-DISK/backup')}`;
+  if (path === null) return problem('There is no backup.', mend);
+  if (isBucketUrl(path)) return false;
+  if (isInMemory(path)) return problem(`${path} is in memory, and a reboot erases it.`, mend);
+  return store === null && shareDisk(path, data) && problem(`${path} is on the same disk as the data.`, mend);
+};
+
+const drill: Check = async ({ settings, seals, command }) => {
+  const last = await readLastDrill(settings.data);
+  const again = (reason: string) => problem(reason, command('backup', 'drill'));
+  if (last?.repository !== settings.backup)
+    return again('No drill has shown that this backup can be restored.');
+  if (!last.passed) return again('The last drill failed.');
+  if (Math.abs(Date.now() - last.time) > DRILL_DAYS * DAY_MS)
+    return again(`There was no drill in the last ${DRILL_DAYS} days.`);
+  const isOutdated = seals.some(({ Rotated }) => Rotated !== undefined && Date.parse(Rotated) > last.time);
+  return isOutdated && again('The seal was rotated after the last drill.');
+};
+
+const dataFolder: Check = ({ settings: { data, store }, set }) => {
+  if (!existsSync(data)) return store === null && problem(`${data} does not exist.`, 'lockholm init');
+  const path = quoteForShell(data);
+  return [
+    (statSync(data).mode & 0o077) !== 0 && problem(`${data} is open to other users.`, `chmod 700 ${path}`),
+    store === null &&
+      isInMemory(data) &&
+      problem(
+        `${data} is in memory, and a reboot erases it. Stop the server:`,
+        `mv ${path} /DISK/data && ${set('data=/DISK/data')}`,
+      ),
+  ];
+};
+
+export const dataChecks = { data: dataFolder, seal, 'seal-copy': sealCopy, backup, drill };

@@ -1,0 +1,88 @@
+/** Checks that the server runs, would start again, and is watched. */
+import { BlockList, isIP } from 'node:net';
+import { dirname, join } from 'node:path';
+import { isLoopback } from '../../core/loopback.ts';
+import { processUser } from '../../core/process-user.ts';
+import { quoteForShell } from '../output.ts';
+import { type Check, note, problem, type Subject } from './check.ts';
+
+/** Returns the properties of the service. They are empty without systemd. */
+function showUnit({ query, manager }: Subject): Readonly<Record<string, string | undefined>> {
+  const text = query('systemctl', ...manager, 'show', 'lockholm', '--property=UnitFileState,MainPID');
+  return Object.fromEntries(text?.split('\n').map((line) => line.split('=')) ?? []);
+}
+
+const systemctl = ({ manager }: Subject, words: string): string => ['systemctl', ...manager, words].join(' ');
+
+const server: Check = (subject) => {
+  const { status, outage, command } = subject;
+  if (status !== undefined)
+    return status.Problems.map(({ Kind, Detail, Advice }) =>
+      problem(`${Kind} (${Detail}). ${Advice}`, /`(lockholm [^`]+)`/.exec(Advice)?.[1] ?? command('status')),
+    );
+  if (outage?.isRunning) return problem(outage.reason, command('status'));
+  const start = showUnit(subject).UnitFileState ? systemctl(subject, 'start lockholm') : command('serve');
+  return problem(`${outage?.reason.split('. ')[0]}.`, start);
+};
+
+const settings: Check = ({ startProblems, settings: { seal, backup }, status, command, set }) => [
+  ...startProblems.map((text) => problem(text, command('serve', '--check'))),
+  status !== undefined &&
+    (status.Seal.Path !== seal || (status.Backup.Repository ?? null) !== backup) &&
+    problem(
+      'The running server has another seal or backup than the settings. Restart it, or keep what it has:',
+      set(`seal=${status.Seal.Path}`, `backup=${status.Backup.Repository ?? ''}`),
+    ),
+];
+
+const service: Check = (subject) => {
+  const { status, file, manager, query } = subject;
+  const { UnitFileState, MainPID } = showUnit(subject);
+  const isOfUser = manager.length > 0;
+  const unit = isOfUser && file ? quoteForShell(join(dirname(file), 'lockholm.service')) : 'lockholm';
+  const enable = systemctl(subject, `enable --now ${unit}`);
+  if (MainPID === undefined)
+    return note('systemd does not answer. Make sure that the server starts with the machine.', enable);
+  if (status !== undefined && MainPID !== String(status.ProcessId))
+    return problem('The running server is not the service.', `kill ${status.ProcessId} && ${enable}`);
+  if (UnitFileState !== 'enabled') return problem('The server does not start with the machine.', enable);
+  return (
+    isOfUser &&
+    query('loginctl', 'show-user', processUser(), '--property=Linger', '--value') !== 'yes' &&
+    problem('The service stops when you log out.', 'loginctl enable-linger')
+  );
+};
+
+const clock: Check = ({ query }) => {
+  const answer = query('timedatectl', 'show', '--property=NTPSynchronized', '--value');
+  const mend = 'timedatectl set-ntp true';
+  if (answer === undefined) return note('It is not known whether the clock is synchronised.', mend);
+  return (
+    answer !== 'yes' &&
+    problem('The clock is not synchronised. Signatures, locks and deletions depend on it.', mend)
+  );
+};
+
+/** RFC 1918, RFC 6598 and RFC 4193. */
+const privateNetworks = new BlockList();
+privateNetworks.addSubnet('10.0.0.0', 8);
+privateNetworks.addSubnet('172.16.0.0', 12);
+privateNetworks.addSubnet('192.168.0.0', 16);
+privateNetworks.addSubnet('100.64.0.0', 10);
+privateNetworks.addSubnet('fc00::', 7, 'ipv6');
+
+const isPrivate = (host: string): boolean =>
+  isLoopback(host) || privateNetworks.check(host, isIP(host) === 6 ? 'ipv6' : 'ipv4');
+
+const monitoring: Check = ({ settings: { adminListen }, status, set }) => {
+  const mend = set('admin-listen=127.0.0.1:9466');
+  if (adminListen === null || (status !== undefined && status.AdminEndpoint === undefined))
+    return problem('No metrics are served, so no alert can fire.', mend);
+  const open = [adminListen.host, status?.Access?.AdminHost].find((host) => host && !isPrivate(host));
+  return (
+    open !== undefined &&
+    problem(`Metrics have no authentication, and ${open} is not a private address.`, mend)
+  );
+};
+
+export const operationChecks = { server, settings, service, clock, monitoring };

@@ -1,0 +1,94 @@
+/** Collects the answers of `lockholm init` from flags, a file and the terminal. */
+import { homedir } from 'node:os';
+import { messageOf } from '../../core/errors.ts';
+import { readYaml, type SettingInput, settingInput } from '../../settings/sources.ts';
+import { EXIT_USAGE, Failure } from '../failure.ts';
+import { ask, type Terminal } from '../hsm/prompt.ts';
+import { asUsageError } from '../settings-file.ts';
+import { type Answers, type Question, questions, unaskedSettings } from './questions.ts';
+
+const all = [...questions, ...unaskedSettings];
+
+/** The answers that would have no effect without another. */
+const NEEDS = {
+  'provider-law': '--provider with a name',
+  approvals: '--custodians',
+  'legal-orders': '--custodians',
+  counsel: '--legal-orders yes',
+  'notice-delay-days': '--legal-orders yes',
+};
+
+/** Validates the answers in the flags, and in the file of `--answers`, which flags override. Throws Failure. */
+export function readAnswers(flags: Answers): Answers {
+  const cwd = process.cwd();
+  const { answers: file } = flags;
+  const names = { env: [], keys: all.map(({ key }) => key) };
+  const inFile = file === undefined ? undefined : asUsageError(() => readYaml(file, cwd, names));
+  const answers: Record<string, string> = {};
+  for (const question of all) {
+    const flag = flags[question.key];
+    const input =
+      flag === undefined ? inFile?.get(question.key) : settingInput(flag, `--${question.key}`, cwd);
+    const answer = input && parseAnswer(question, input);
+    if (answer) answers[question.key] = answer;
+  }
+  return answers;
+}
+
+/** Adds the defaults. If a required answer is missing, it asks all open questions, or rejects without a terminal. */
+export async function completeAnswers(given: Answers, terminal: Terminal): Promise<Answers> {
+  const answers = { ...given };
+  const applies = (question: Question) => question.applies?.(answers) ?? true;
+  const isOpen = (question: Question) => applies(question) && !(question.key in answers);
+  const missing = questions.filter((question) => isOpen(question) && !question.fallback);
+  const flags = missing.map(({ key, takes, text }) => `\n  --${key} ${takes}: ${text}`).join('');
+  const instead = `There is no terminal to ask on, so give these too:${flags}`;
+  for (const question of questions) {
+    if (!isOpen(question)) continue;
+    const fallback = question.fallback?.(answers);
+    const answer = missing.length > 0 ? await askUntilValid(question, fallback, instead, terminal) : fallback;
+    if (answer) answers[question.key] = answer;
+  }
+  for (const [key, need] of Object.entries(NEEDS))
+    if ((answers[key] ?? 'no') !== 'no' && !questions.some((each) => each.key === key && applies(each)))
+      throw new Failure(`--${key} needs ${need}.`, EXIT_USAGE);
+  return answers;
+}
+
+async function askUntilValid(
+  question: Question,
+  fallback: string | undefined,
+  instead: string,
+  on: Terminal,
+) {
+  const { text } = question;
+  const prompt = `${text.charAt(0).toUpperCase()}${text.slice(1)}${fallback === undefined ? '' : ` [${fallback || 'none'}]`}: `;
+  for (;;) {
+    // No shell expands a tilde here.
+    const typed = (await ask(prompt, instead, on)).trim().replace(/(?<=^|[,= ])~(?=\/)/g, homedir);
+    try {
+      const answer = parseAnswer(question, settingInput(typed, 'That answer', process.cwd())) || fallback;
+      if (answer !== undefined) return answer;
+    } catch (error) {
+      on.output.write(`${messageOf(error)}\n`);
+    }
+  }
+}
+
+function parseAnswer({ parse }: Question, { raw, folder, place }: SettingInput): string {
+  const text = textOf(raw).trim();
+  try {
+    // A line feed in a path would add a line to the service unit.
+    if (/\p{Cc}/u.test(text)) throw new Error('it has a control character');
+    return text && parse(text, folder);
+  } catch (error) {
+    throw new Failure(`${place([])} is not valid: ${messageOf(error)}.`, EXIT_USAGE, error);
+  }
+}
+
+/** Returns a value of YAML in the form of a flag. */
+function textOf(raw: unknown): string {
+  if (typeof raw === 'boolean') return raw ? 'yes' : 'no';
+  const items = [raw ?? ''].flat();
+  return items.some((item) => typeof item === 'object') ? JSON.stringify(raw) : items.join();
+}

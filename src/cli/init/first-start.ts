@@ -1,0 +1,61 @@
+/** Runs Lockholm as the service will: as its user, and with the settings file alone. */
+import { type StdioOptions, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { extname, join } from 'node:path';
+import { programFolder } from '../../core/program-file.ts';
+import { Failure } from '../failure.ts';
+import type { Site } from './plan.ts';
+import { findServiceUser } from './service.ts';
+
+const MAIN = join(programFolder, `main${extname(import.meta.filename)}`);
+const START_MS = 120_000;
+/** No client may reach the server yet, and the real ports may be in use. */
+const PRIVATE = ['--listen=127.0.0.1:0', '--admin-listen=', '--console-listen=off', '--nodes=1'];
+
+function launch(site: Site, words: readonly string[]) {
+  const env = Object.fromEntries(
+    Object.entries(process.env).filter(([name]) => !name.startsWith('LOCKHOLM_')),
+  );
+  // A server stops when this channel closes, so an interrupted run leaves none behind.
+  const stdio: StdioOptions = ['ignore', 'pipe', 'pipe', 'ipc'];
+  const args = [MAIN, ...words, '--config', site.layout.settings];
+  const child = spawn(process.execPath, args, { ...findServiceUser(site), env, stdio, cwd: '/' });
+  let log = '';
+  child.stderr?.setEncoding('utf8').on('data', (chunk) => {
+    log = `${log}${chunk}`.slice(-4000);
+  });
+  child.stdout?.resume();
+  const failure = () =>
+    new Failure(
+      `lockholm ${words[0]} failed: ${log
+        .split(/^lockholm: /m)
+        .at(-1)
+        ?.trim()}`,
+    );
+  return { child, failure, succeeded: once(child, 'close').then(([code]) => code === 0) };
+}
+
+/** Runs a command. Rejects with its error. */
+export async function runAsService(site: Site, ...words: readonly string[]): Promise<void> {
+  const { failure, succeeded } = launch(site, words);
+  if (!(await succeeded)) throw failure();
+}
+
+/** Starts the server on a loopback port, runs `work`, and stops the server, which completes its first backup. */
+export async function whileServing(site: Site, work: () => Promise<void>): Promise<void> {
+  const xks = site.settings.xksListen === null ? [] : ['--xks-listen=127.0.0.1:0'];
+  const { child, failure, succeeded } = launch(site, ['serve', ...PRIVATE, ...xks]);
+  const ready = Promise.withResolvers<boolean>();
+  // The server logs to standard error, and prints nothing else before it is ready.
+  child.stdout?.once('data', () => ready.resolve(true));
+  const timer = setTimeout(() => ready.resolve(false), START_MS);
+  try {
+    if (!(await Promise.race([ready.promise, succeeded.then(() => false)]))) throw failure();
+    await work();
+  } finally {
+    clearTimeout(timer);
+    child.kill('SIGTERM');
+    await succeeded;
+  }
+  if (!(await succeeded)) throw failure();
+}

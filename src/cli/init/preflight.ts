@@ -1,0 +1,173 @@
+/** Refuses a plan that would fail halfway, or replace anything, before the first file is written. */
+import { spawnSync } from 'node:child_process';
+import { X509Certificate } from 'node:crypto';
+import { accessSync, constants, existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { parse } from 'yaml';
+import { isFor } from '../../operator/tls/remote-endpoint.ts';
+import { checkServerFiles } from '../../operator/tls/tls.ts';
+import { BucketClient } from '../../platform/bucket/client.ts';
+import { type BucketSettings, isBucketUrl } from '../../platform/bucket/settings.ts';
+import { existingPart, isInMemory, isWithin } from '../../platform/files/disks.ts';
+import { backupBucket } from '../../settings/backup.ts';
+import { loadSettings, namedFiles, type Settings } from '../../settings/settings.ts';
+import { settingRows } from '../../settings/table.ts';
+import { connectToStore } from '../database.ts';
+import { findDataBeside } from '../doctor/data.ts';
+import { EXIT_USAGE, Failure } from '../failure.ts';
+import { quoteForShell } from '../output.ts';
+import { asUsageError } from '../settings-file.ts';
+import type { Layout } from './layout.ts';
+import type { Plan, Site } from './plan.ts';
+import { ADD_USER, findServiceUser, LAUNCHER, writtenFolders } from './service.ts';
+
+const refusal = (text: string): Failure => new Failure(`${text}\nNothing was changed.`, EXIT_USAGE);
+
+/** Returns the names in a folder, without the one that every mounted disk has. */
+export const namesIn = (folder: string): readonly string[] =>
+  existsSync(folder) ? readdirSync(folder).filter((name) => name !== 'lost+found') : [];
+
+/** Loads the settings that an earlier run wrote. Throws Failure. */
+export const writtenSettings = ({ settings: config }: Layout): Settings =>
+  asUsageError(() => loadSettings({ flags: { config }, env: {}, cwd: '/' }));
+
+/** Throws Failure unless an earlier run had the same answers. */
+export function requireSameAnswers({ layout, settings, rules }: Plan): void {
+  const undated = (all: Settings) => ({ ...all, facts: all.facts.map(({ fact, about }) => [fact, about]) });
+  const [before, now] = [undated(writtenSettings(layout)), undated(settings)];
+  const changed = settingRows.flatMap(({ name, key }) =>
+    isDeepStrictEqual(before[name], now[name]) ? [] : key,
+  );
+  const written = existsSync(layout.rules) ? parse(readFileSync(layout.rules, 'utf8')) : undefined;
+  if ((written || existsSync(layout.unit)) && !isDeepStrictEqual(written, rules)) changed.push('custodians');
+  if (changed.length > 0)
+    throw refusal(
+      `${layout.settings} exists, with other answers for: ${changed.join(', ')}. To continue an interrupted run, repeat its ` +
+        'answers. To change a server, use lockholm admin set; for another server, use --folder.',
+    );
+}
+
+/** Rejects unless the plan can be carried out. A dry run writes no probe to a bucket. */
+export async function checkPlan(plan: Plan, isDryRun: boolean): Promise<void> {
+  const { layout, settings } = plan;
+  const isNew = !existsSync(layout.settings);
+  checkPlaces(plan);
+  if (isNew) requireUnused(plan);
+  checkSite(plan);
+  checkCertificate(plan);
+  if (settings.store !== null && !existsSync(settings.seal))
+    await requireNewDatabase(settings.store, settings);
+  const objects = settings.objects && (await import('../../services/s3/index.ts')).contentBucketOf(settings);
+  for (const bucket of [backupBucket(settings), objects])
+    if (isNew && bucket) await checkBucket(bucket, isDryRun);
+}
+
+function checkPlaces({ layout, settings, recovery }: Plan): void {
+  const { seal } = settings;
+  if (statSync(seal, { throwIfNoEntry: false })?.isDirectory())
+    throw refusal(`--seal names a file, such as ${join(seal, 'seal')}.`);
+  const folders = [...writtenFolders({ ...settings, loneSnapshots: null }), recovery];
+  for (const [i, folder] of folders.entries()) {
+    const inner = [layout.folder, ...folders.toSpliced(i, 1)].find((other) => isWithin(other, folder));
+    if (inner !== undefined)
+      throw refusal(
+        `${inner} is within ${folder}. Data, seal, backup and recovery each need a folder of their own.`,
+      );
+  }
+  if (isInMemory(seal) && isInMemory(recovery))
+    throw refusal('A reboot would erase both the seal and its copy. Give --recovery-folder on a disk.');
+  // The custody report sees the seal's disk but not the copy's, and would understate what a thief gets.
+  for (const one of [{ ...settings, backup: null }, settings]) {
+    const folder = findDataBeside(recovery, one);
+    if (folder !== undefined && findDataBeside(seal, one) === undefined)
+      throw refusal(
+        `The seal is apart from ${folder}, but its copy in ${recovery} would be on that disk. ` +
+          'Give --recovery-folder on a removable disk, and check that it is mounted.',
+      );
+  }
+  requireWritable(recovery);
+}
+
+function requireUnused({ layout, settings, backup, recovery }: Plan): void {
+  const { unit, rules, request, prometheus } = layout;
+  const file = [unit, rules, request, prometheus, settings.seal].find(existsSync);
+  if (file !== undefined)
+    throw refusal(`${file} exists, and is never overwritten. To check a server: lockholm doctor`);
+  // These folders become private, and some change their owner, which must not happen to other files.
+  const folders = [settings.data, dirname(settings.seal), recovery, ...(isBucketUrl(backup) ? [] : [backup])];
+  const used = folders.find((folder) => namesIn(folder).length > 0);
+  if (used !== undefined)
+    throw refusal(`${used} is not empty. Name a new folder, such as ${join(used, 'lockholm')}.`);
+}
+
+function requireWritable(folder: string): void {
+  try {
+    accessSync(join(existingPart(folder), '/'), constants.W_OK);
+  } catch {
+    throw refusal(`${existingPart(folder)} is not a folder that you can write to.`);
+  }
+}
+
+/** The sandbox of packaging/lockholm.service hides these. */
+const HIDDEN = ['/home', '/root', '/run/user', '/tmp', '/var/tmp', '/dev'];
+const NO_USER = { uid: 65_534, gid: 65_534 };
+
+/** Throws Failure unless the service could use its program, port, files and folders. */
+export function checkSite(site: Site): void {
+  const { layout, settings } = site;
+  const [folders, files] = [writtenFolders(settings), namedFiles(settings)];
+  for (const folder of [layout.folder, ...folders]) requireWritable(folder);
+  for (const file of files) accessSync(file, constants.R_OK);
+  const { port } = settings.listen;
+  if (port > 0 && port < 1024 && process.getuid?.() !== 0)
+    throw refusal(
+      `Only root can use port ${port}. Add a port such as :4566 to --public-url, or give --listen.`,
+    );
+  if (!layout.isSystem) return;
+  const hidden = [LAUNCHER, ...folders, ...files].find((path) =>
+    HIDDEN.some((folder) => isWithin(path, folder)),
+  );
+  if (hidden !== undefined)
+    throw refusal(
+      `A system service cannot see ${hidden}. Use /opt, /etc, /var/lib or /mnt, or install for this user with --folder.`,
+    );
+  const user = findServiceUser(site);
+  const isDenied = (test: string) => (path: string) =>
+    spawnSync('test', [test, path], { ...(user ?? NO_USER), cwd: '/' }).status !== 0;
+  const entered = [process.execPath, LAUNCHER, ...folders.map((folder) => existingPart(dirname(folder)))];
+  const denied = entered.find(isDenied('-x')) ?? files.find(isDenied('-r'));
+  if (denied !== undefined)
+    throw refusal(
+      `The user lockholm cannot use ${denied}. Check the folders above it, and run:\n  ${user ? '' : `${ADD_USER} && `}` +
+        `chgrp lockholm ${quoteForShell(denied)} && chmod g+rX ${quoteForShell(denied)}`,
+    );
+}
+
+function checkCertificate({ settings, url }: Plan): void {
+  checkServerFiles(settings);
+  if (settings.tlsCert === null) return;
+  const certificate = new X509Certificate(readFileSync(settings.tlsCert));
+  if (!isFor(certificate, url))
+    throw refusal(
+      `${settings.tlsCert} is for ${certificate.subjectAltName ?? certificate.subject}, but --public-url has ${url.hostname}.`,
+    );
+}
+
+const requireNewDatabase = (url: string, { storePasswordFile }: Settings): Promise<void> =>
+  connectToStore(url, storePasswordFile, async (address) => {
+    const { isNewDatabase } = await import('../../platform/database/postgres/migrate.ts');
+    if (!(await isNewDatabase(address)))
+      throw refusal(`${url} already belongs to a server. To add a node to it, use --another-node.`);
+  });
+
+async function checkBucket(bucket: BucketSettings, isDryRun: boolean): Promise<void> {
+  const client = new BucketClient(bucket);
+  try {
+    for await (const { key } of client.list())
+      if (!key.startsWith('probe/')) throw refusal(`${client.url} is not empty. Name an unused prefix.`);
+    if (!isDryRun) await client.checkAccess();
+  } finally {
+    client.close();
+  }
+}

@@ -1,0 +1,212 @@
+/** The questions of `lockholm init`. Each is also a flag, and a key of the file of answers. */
+import { readFileSync } from 'node:fs';
+import { hostname } from 'node:os';
+import { basename, resolve } from 'node:path';
+import { type Law, parseLaw, unknownLaw } from '../../core/laws.ts';
+import { processUser } from '../../core/process-user.ts';
+import { parseSshKey } from '../../core/ssh-signature.ts';
+import { isBucketUrl } from '../../platform/bucket/settings.ts';
+import { parsePostgresUrl } from '../../platform/database/postgres/address.ts';
+import { integer, oneOf, path } from '../../settings/parsers.ts';
+import { NotAllowed } from '../../settings/problems.ts';
+import type { SettingRow } from '../../settings/row.ts';
+import { settingRows } from '../../settings/table.ts';
+import { NOBODY } from '../custody/declared-answers.ts';
+import { defaultPlaces, layoutFor } from './layout.ts';
+
+/** Valid answers, by the names of their flags. Paths are absolute. */
+export type Answers = Readonly<Record<string, string | undefined>>;
+
+export interface Question {
+  readonly key: string;
+  readonly takes: string;
+  readonly text: string;
+  /** Validates an answer, and resolves its paths against `folder`. Throws if it is invalid. */
+  readonly parse: (answer: string, folder: string) => string;
+  /** Whether it is asked after these answers. By default it is. */
+  readonly applies?: (earlier: Answers) => boolean;
+  /** The default, which may be empty. Without one, a question that applies must be answered. */
+  readonly fallback?: (earlier: Answers) => string;
+}
+
+/** Splits a list that is separated by commas. */
+export const listOf = (text = ''): readonly string[] => text.split(',').flatMap((item) => item.trim() || []);
+
+/** Parses a list of laws. Throws NotAllowed. */
+export const lawsIn = (text: string | undefined): readonly Law[] =>
+  listOf(text).map((name) => {
+    const law = parseLaw(name);
+    if (law === undefined) throw new NotAllowed(unknownLaw(name));
+    return law;
+  });
+
+/** Reads a list of public keys, each `NAME=FILE` or `NAME.pub`. Throws if a file is not such a key. */
+export const peopleIn = (text: string | undefined, folder = '/') =>
+  listOf(text).map((item) => {
+    const at = item.indexOf('=');
+    const file = resolve(folder, item.slice(at + 1));
+    const name = at < 0 ? basename(file, '.pub') : item.slice(0, at);
+    if (!/^[a-z][a-z0-9._@-]{0,63}$/.test(name))
+      throw new NotAllowed(`give a name in lower case, as in ana=${file}`);
+    const key = parseSshKey(readFileSync(file, 'utf8').trim());
+    if (key === undefined)
+      throw new NotAllowed(`${file} is not a public key from ssh-keygen -t ed25519 or -t ed25519-sk`);
+    return { name, file, sshKey: key.text };
+  });
+
+const keyFiles = (least: number) => ({
+  takes: '<files>',
+  fallback: () => '',
+  parse(answer: string, folder: string) {
+    const people = peopleIn(answer, folder);
+    if (people.length < least)
+      throw new NotAllowed(`name at least ${least} people, so that a lost key can be replaced`);
+    return people.map(({ name, file }) => `${name}=${file}`).join();
+  },
+});
+const laws = { takes: '<laws>', parse: (answer: string) => [...new Set(lawsIn(answer))].join() };
+const yesOrNo = { takes: '<yes|no>', parse: oneOf(['yes', 'no']), fallback: () => 'no' };
+const count = (min: number, max: number) => ({
+  takes: '<number>',
+  parse: (answer: string) => String(integer(min, max)(answer, '')),
+  fallback: () => String(min),
+});
+
+function questionFor({ key, takes = '', description, parse }: SettingRow): Question {
+  const isPath = takes === '<file>' || takes.startsWith('<folder');
+  return {
+    key,
+    takes,
+    text: description,
+    parse(answer, folder) {
+      parse(answer, folder);
+      if (key === 'store' && parsePostgresUrl(answer).password() !== '')
+        throw new NotAllowed('leave the password out of the URL, and give it with --store-password-file');
+      return isPath && !isBucketUrl(answer) ? resolve(folder, answer) : answer;
+    },
+  };
+}
+
+/** The settings that `init` passes on. `--dev` is for tests, and `--init` is not applied under custodians. */
+export const passedSettings = settingRows.filter(({ key, takes }) => takes && key !== 'init');
+
+const setting = (key: string, changes: Partial<Question>): readonly Question[] =>
+  passedSettings.filter((row) => row.key === key).map((row) => ({ ...questionFor(row), ...changes }));
+
+const never = () => false;
+const none = () => '';
+const places = ({ folder }: Answers) => defaultPlaces(layoutFor(folder));
+const hasNodes = ({ store }: Answers) => store !== undefined;
+const hasCustodians = ({ custodians }: Answers) => custodians !== undefined;
+const allowsOrders = (answers: Answers) => answers['legal-orders'] === 'yes';
+
+function bucketQuestions(name: string): readonly Question[] {
+  const applies = (answers: Answers) => isBucketUrl(answers[name] ?? '');
+  return [
+    ...setting(`${name}-endpoint`, { text: 'the address of that bucket’s store', applies }),
+    ...setting(`${name}-region`, { applies, fallback: () => 'us-east-1' }),
+    ...setting(`${name}-credentials`, { text: 'an AWS credentials file for that bucket', applies }),
+  ];
+}
+
+/** In the order in which they are asked. */
+export const questions: readonly Question[] = [
+  {
+    key: 'folder',
+    takes: '<folder>',
+    text: 'install there, for this user (default: ~/lockholm-server; for root, system-wide)',
+    parse: path,
+    applies: never,
+  },
+  ...setting('public-url', {
+    text: 'the address at which clients reach the server',
+    fallback: ({ listen }) => `https://${hostname()}:${listen?.split(':').at(-1) ?? 4566}`,
+  }),
+  ...setting('store', {
+    text: 'for several nodes, their empty database: postgres://USER@HOST/DATABASE',
+    fallback: none,
+  }),
+  ...setting('store-password-file', { text: 'a file with its password', applies: hasNodes, fallback: none }),
+  ...setting('store-size', { text: 'the disk space of that database, such as 100GiB', applies: hasNodes }),
+  ...setting('objects', { text: 'the bucket for objects: s3://BUCKET/PREFIX', applies: hasNodes }),
+  ...bucketQuestions('objects'),
+  ...setting('tls-cert', {
+    text: 'a certificate for HTTPS, PEM; only a single server can issue its own',
+    applies: hasNodes,
+  }),
+  ...setting('tls-key', { applies: (answers) => 'tls-cert' in answers }),
+  ...setting('data', { text: 'the data folder', fallback: (answers) => places(answers).data }),
+  ...setting('seal', {
+    text: 'the file that unlocks the data, on another disk',
+    fallback: (answers) => places(answers).seal,
+  }),
+  ...setting('backup', {
+    text: 'the backup: a folder on a third disk, or s3://BUCKET/PREFIX',
+    fallback: (answers) => places(answers).backup,
+  }),
+  ...bucketQuestions('backup'),
+  ...setting('recovery-folder', {
+    text: 'a folder on a removable disk, for the seal’s copy and the root access key',
+    fallback: (answers) => places(answers).recovery,
+  }),
+  {
+    key: 'root',
+    takes: '<names>',
+    text: 'who administers this machine, separated by commas',
+    parse: (answer) => listOf(answer).join(),
+    fallback: () => process.env.SUDO_USER ?? processUser(),
+  },
+  { key: 'law', ...laws, text: 'the law that you are under, such as DE, or US,DE' },
+  {
+    key: 'provider',
+    takes: '<name>',
+    text: `who rents out this machine, or "${NOBODY}" if it is your own`,
+    parse: String,
+  },
+  {
+    key: 'provider-law',
+    ...laws,
+    text: 'the law of that provider',
+    applies: ({ provider = NOBODY }) => provider !== NOBODY,
+  },
+  {
+    key: 'self-hosted',
+    ...yesOrNo,
+    text: 'whether the first account is for your own data, and not a customer’s',
+  },
+  ...setting('hsm-allow-list', { fallback: none }),
+  {
+    key: 'custodians',
+    ...keyFiles(3),
+    text: 'the public SSH keys of custodians, such as ana.pub,ben.pub,cho.pub',
+  },
+  {
+    key: 'approvals',
+    ...count(1, 22),
+    text: 'how many custodians must approve, besides the one who requests',
+    applies: hasCustodians,
+  },
+  {
+    key: 'legal-orders',
+    ...yesOrNo,
+    text: 'whether custodians may disclose content under a legal order',
+    applies: hasCustodians,
+  },
+  {
+    key: 'counsel',
+    ...keyFiles(2),
+    text: 'the public SSH keys of lawyers, one of whom must also approve an order',
+    applies: allowsOrders,
+  },
+  {
+    key: 'notice-delay-days',
+    ...count(0, 3650),
+    text: 'for how many days a tenant’s notice of an order may be delayed',
+    applies: allowsOrders,
+  },
+];
+
+/** The other settings can be given, but are never asked for. */
+export const unaskedSettings: readonly Question[] = passedSettings
+  .filter(({ key }) => questions.every((question) => question.key !== key))
+  .map((row) => ({ ...questionFor(row), applies: never }));

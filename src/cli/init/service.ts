@@ -1,0 +1,87 @@
+/** The service of a new server: its user, its folders, its unit and its monitoring. */
+import { spawnSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { stringify } from 'yaml';
+import { programFolder } from '../../core/program-file.ts';
+import { addressText } from '../../hsm/client/address.ts';
+import { isBucketUrl } from '../../platform/bucket/settings.ts';
+import type { Settings } from '../../settings/settings.ts';
+import { Failure } from '../failure.ts';
+import type { Site } from './plan.ts';
+
+const packaging = join(programFolder, '..', 'packaging');
+export const LAUNCHER = join(programFolder, '..', 'bin', 'lockholm');
+export const ADD_USER =
+  'useradd --system --user-group --home-dir /var/lib/lockholm --shell /usr/sbin/nologin lockholm';
+
+/** Returns the user of a system service. Returns undefined before it is created, and for the service of a user. */
+export function findServiceUser({
+  layout,
+}: Site): { readonly uid: number; readonly gid: number } | undefined {
+  if (!layout.isSystem) return undefined;
+  const [, , uid, gid] =
+    spawnSync('getent', ['passwd', 'lockholm'], { encoding: 'utf8' }).stdout?.split(':') ?? [];
+  return gid === undefined ? undefined : { uid: Number(uid), gid: Number(gid) };
+}
+
+/** Creates the user of a system service. Throws Failure. */
+export function addServiceUser(site: Site): void {
+  const { stderr } = spawnSync('/bin/sh', ['-c', ADD_USER], { encoding: 'utf8' });
+  if (findServiceUser(site) === undefined)
+    throw new Failure(`The user lockholm cannot be created: ${stderr.trim()}`);
+}
+
+/** Returns the folders that the server writes to. */
+export const writtenFolders = ({ data, seal, backup, loneSnapshots }: Settings): readonly string[] =>
+  [data, dirname(seal), backup, loneSnapshots].flatMap((path) =>
+    path === null || isBucketUrl(path) ? [] : path,
+  );
+
+/** systemd.syntax(7), "Quoting", and systemd.unit(5), "Specifiers". */
+const quote = (path: string): string =>
+  /^[\w/.-]+$/.test(path) ? path : JSON.stringify(path).replaceAll('%', '%%');
+const quoteArgument = (path: string): string => quote(path).split('$').join('$$');
+
+/** A user's service manager cannot switch users, and on many systems cannot build a sandbox. */
+const FOR_USERS =
+  /^(?:\[|Description|Documentation|Type|Exec|Restart|Timeout|UMask|Limit|NoNewPrivileges|WantedBy)/;
+
+/** Returns packaging/lockholm.service with the paths of this server. */
+export function unitText({ layout, settings }: Site): string {
+  const run = (words: string) => `${quote(LAUNCHER)} ${words} --config ${quoteArgument(layout.settings)}`;
+  const capability = settings.listen.port < 1024 ? 'CAP_NET_BIND_SERVICE' : '';
+  const values: Readonly<Record<string, string>> = {
+    Documentation: quote(`file://${encodeURI(join(programFolder, '..', 'docs/operate/production.md'))}`),
+    After: 'network-online.target remote-fs.target',
+    // `systemctl start` returns when the next command can work. A sealed server must keep running, so a timeout is ignored.
+    ExecStart: `${run('serve')}\nExecStartPost=-${run(`admin wait --data ${quoteArgument(settings.data)}`)}`,
+    ExecReload: run('admin reload'),
+    TimeoutStopSec: String(settings.drainTimeout + settings.backupStopTimeout + 20),
+    ReadWritePaths: writtenFolders(settings)
+      .map((path) => quote(`-${path}`))
+      .join(' '),
+    CapabilityBoundingSet: capability && `${capability}\nAmbientCapabilities=${capability}`,
+    PrivateDevices: (settings.sealCommand ?? settings.sealPkcs11 ?? settings.devices[0]) ? 'no' : 'yes',
+    WantedBy: layout.isSystem ? 'multi-user.target' : 'default.target',
+  };
+  const lines = readFileSync(join(packaging, 'lockholm.service'), 'utf8').trimEnd().split('\n');
+  return lines
+    .filter((line) => layout.isSystem || FOR_USERS.test(line))
+    .map((line) => {
+      const [name = ''] = line.split('=');
+      return name in values ? `${name}=${values[name]}\n` : `${line}\n`;
+    })
+    .join('');
+}
+
+/** Returns a configuration of Prometheus that scrapes this machine's nodes, with Lockholm's alerts. */
+export function prometheusText({ adminListen, nodes }: Settings): string {
+  const targets =
+    adminListen &&
+    Array.from({ length: nodes }, (_, i) => addressText({ ...adminListen, port: adminListen.port + i }));
+  return stringify({
+    rule_files: [join(packaging, 'prometheus-alerts.yaml')],
+    scrape_configs: [{ job_name: 'lockholm', static_configs: [{ targets }] }],
+  });
+}

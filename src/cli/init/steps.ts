@@ -1,0 +1,189 @@
+/**
+ * The steps of `lockholm init`. Each can be repeated, and none replaces a file. The settings are the first file, so
+ * whatever else exists belongs to the same plan. The unit is the last, so no service starts a half-made server.
+ */
+import { existsSync } from 'node:fs';
+import { constants, mkdir, open, readFile, rm, symlink } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { stringify } from 'yaml';
+import { IDENTITY_FILE } from '../../backup/repository/repository.ts';
+import { assertDefined, FIRST_ACCOUNT, HOME_REGION } from '../../core/ids.ts';
+import { credentialsSection } from '../../operator/accounts/aws-files.ts';
+import { authorityPath } from '../../operator/tls/authority-files.ts';
+import { BucketClient } from '../../platform/bucket/client.ts';
+import { createFileDurably, syncFolder } from '../../platform/files/durable-file.ts';
+import { backupBucket } from '../../settings/backup.ts';
+import { formatFile } from '../custodians/files.ts';
+import { draftRequest } from '../custodians/request.ts';
+import { Failure } from '../failure.ts';
+import { callOperator } from '../operator-client.ts';
+import { userSettingsLink } from '../settings-file.ts';
+import { runAsService, whileServing } from './first-start.ts';
+import type { Plan, Site } from './plan.ts';
+import { namesIn } from './preflight.ts';
+import { addServiceUser, findServiceUser, prometheusText, unitText, writtenFolders } from './service.ts';
+
+export type Step = readonly [what: string, where: string, run: () => Promise<void> | void];
+
+const PRIVATE = 0o600;
+const PUBLIC = 0o644;
+
+/** Returns the steps for a new server, or the first of several nodes. */
+export function serverSteps(plan: Plan): readonly Step[] {
+  const { layout, settings, rules } = plan;
+  return [
+    ...userSteps(plan),
+    ['settings', layout.settings, () => writeSettings(plan)],
+    ...(rules ? [fileStep('rules', layout.rules, stringify(rules))] : []),
+    ['backup', plan.backup, () => createRepository(plan)],
+    ['seal', settings.seal, () => createSeal(plan)],
+    ['data', settings.store ?? settings.data, () => startOnce(plan)],
+    ...serviceSteps(plan),
+  ];
+}
+
+/** Returns the steps for a machine that has copies of the first node's settings and seal. */
+export function nodeSteps(site: Site): readonly Step[] {
+  const adopt = async () => {
+    await prepareFolders(site);
+    await makePrivate(site.settings.seal, PRIVATE, findServiceUser(site));
+    await runAsService(site, 'serve', '--check');
+  };
+  return [...userSteps(site), ['data', site.settings.data, adopt], ...serviceSteps(site)];
+}
+
+const userSteps = (site: Site): readonly Step[] =>
+  site.layout.isSystem && !findServiceUser(site) ? [['user', 'lockholm', () => addServiceUser(site)]] : [];
+
+const fileStep = (what: string, path: string, text: string): Step => [
+  what,
+  path,
+  () => ensureFile(path, text, PUBLIC),
+];
+
+function serviceSteps(site: Site): readonly Step[] {
+  const { layout, settings } = site;
+  const link = userSettingsLink();
+  const linkSettings = async () => {
+    await mkdir(dirname(link), { recursive: true, mode: 0o700 });
+    // Only a link to a server that was removed can be here.
+    if (!existsSync(link)) await rm(link, { force: true });
+    await symlink(layout.settings, link);
+  };
+  return [
+    fileStep('monitoring', layout.prometheus, prometheusText(settings)),
+    ...(layout.isSystem || existsSync(link) ? [] : [['link', link, linkSettings] as const]),
+    fileStep('service', layout.unit, unitText(site)),
+  ];
+}
+
+/** Creates a file, unless an earlier run has. Rejects if it has other content. */
+async function ensureFile(path: string, content: string, mode: number): Promise<void> {
+  await mkdir(dirname(path), { recursive: true, mode: 0o755 });
+  if (!existsSync(path)) await createFileDurably(path, content, mode);
+  else if ((await readFile(path, 'utf8')) !== content)
+    throw new Failure(`${path} exists with other content, and is never overwritten. Move it away.`);
+}
+
+/** The service's user could plant a link in its folders, so root follows none there. */
+const NO_LINK = constants.O_RDONLY | constants.O_NOFOLLOW;
+const readServiceFile = (path: string): Promise<string> =>
+  readFile(path, { encoding: 'utf8', flag: NO_LINK });
+
+async function makePrivate(path: string, mode: number, user?: { uid: number; gid: number }): Promise<void> {
+  await using file = await open(path, NO_LINK);
+  if (user !== undefined) await file.chown(user.uid, user.gid);
+  await file.chmod(mode);
+}
+
+async function writeSettings(plan: Plan): Promise<void> {
+  if (!existsSync(plan.layout.settings)) await ensureFile(plan.layout.settings, plan.settingsText, PRIVATE);
+  await prepareFolders(plan);
+  await mkdir(plan.recovery, { recursive: true, mode: 0o700 });
+}
+
+/** Gives the service its folders, and lets it read its settings but not change them. */
+async function prepareFolders(site: Site): Promise<void> {
+  const user = findServiceUser(site);
+  if (user !== undefined) await makePrivate(site.layout.settings, 0o640, { ...user, uid: 0 });
+  for (const folder of writtenFolders(site.settings)) {
+    await mkdir(folder, { recursive: true, mode: 0o755 });
+    // A folder with other files, such as /etc for a node's seal, keeps its owner.
+    if (namesIn(folder).every((name) => join(folder, name) === site.settings.seal))
+      await makePrivate(folder, 0o700, user);
+    await syncFolder(dirname(folder));
+  }
+}
+
+async function createRepository(plan: Plan): Promise<void> {
+  const { backup, settings } = plan;
+  const bucket = backupBucket(settings);
+  const client = bucket && new BucketClient(bucket);
+  const exists = client
+    ? await client.get(IDENTITY_FILE, 1024).finally(() => client.close())
+    : existsSync(join(backup, IDENTITY_FILE));
+  if (exists) return;
+  // An interrupted run leaves only this folder.
+  if (!client && namesIn(backup).join() === 'partial') await rm(join(backup, 'partial'), { recursive: true });
+  await runAsService(plan, 'backup', 'init', backup);
+}
+
+/** The copy exists before any data does. */
+async function createSeal(plan: Plan): Promise<void> {
+  const { seal, data } = plan.settings;
+  const copy = join(plan.recovery, 'seal');
+  if (!existsSync(seal)) {
+    if (existsSync(copy) || namesIn(data).length > 0)
+      throw new Failure(
+        `${seal} is gone, and a new seal would not open the data. Mount its disk, or put ${copy} there.`,
+      );
+    await runAsService(plan, 'seal', 'create', seal);
+  }
+  await ensureFile(copy, await readServiceFile(seal), PRIVATE);
+  await ensureFile(
+    join(plan.recovery, 'lockholm.yaml'),
+    await readFile(plan.layout.settings, 'utf8'),
+    PRIVATE,
+  );
+}
+
+/** Only a running server can issue an access key, and draft a request that is bound to it. */
+const startOnce = (plan: Plan): Promise<void> =>
+  whileServing(plan, async () => {
+    await saveCredentials(plan);
+    const { rules, layout, settings } = plan;
+    if (rules === undefined || existsSync(layout.request)) return;
+    const input = { Rules: JSON.stringify(rules), First: true };
+    const { name } = assertDefined(rules.people[0], 'custodian');
+    const { file } = await draftRequest(settings.data, 'PutRules', input, {
+      by: name,
+      reason: 'No operator acts alone',
+    });
+    await ensureFile(layout.request, formatFile(file), PUBLIC);
+  });
+
+/** Moves the first account's root access key to the recovery folder, as a complete profile. */
+async function saveCredentials({
+  settings: { data, store, tls, regions },
+  recovery,
+  url,
+}: Plan): Promise<void> {
+  const [from, to, ca] = [join(data, 'credentials'), join(recovery, 'credentials'), join(recovery, 'ca.pem')];
+  if (existsSync(to) && !existsSync(from)) return;
+  if (tls === 'auto') await ensureFile(ca, await readServiceFile(authorityPath(data)), PRIVATE);
+  const key = store === null ? await readServiceFile(from) : await createNodesKey(data);
+  const trust = tls === 'auto' ? `ca_bundle = ${ca}\n` : '';
+  await ensureFile(
+    to,
+    `${key}region = ${regions[0] ?? HOME_REGION}\nendpoint_url = ${url.origin}\n${trust}`,
+    PRIVATE,
+  );
+  await rm(from, { force: true });
+  await syncFolder(data);
+}
+
+async function createNodesKey(data: string): Promise<string> {
+  const { AccessKey } = await callOperator(data, 'CreateAccessKey', { AccountId: FIRST_ACCOUNT });
+  const { AccessKeyId, SecretAccessKey } = assertDefined(AccessKey, 'access key');
+  return credentialsSection('default', { accessKeyId: AccessKeyId, secretAccessKey: SecretAccessKey });
+}

@@ -1,0 +1,46 @@
+import { dirname, resolve } from 'node:path';
+import type { Command } from 'commander';
+import { didYouMean } from '../core/did-you-mean.ts';
+import { loadSettings } from '../settings/settings.ts';
+import { settingRows } from '../settings/table.ts';
+import { DeclarationsFile } from './custody/declarations-file.ts';
+import { EXIT_USAGE, Failure } from './failure.ts';
+import { print } from './output.ts';
+import { asUsageError, DEFAULT_FILE, findSettingsFile } from './settings-file.ts';
+
+/** Registers `admin set`, with which `doctor` can give a command for a finding about a setting. */
+export function registerSet(admin: Command): void {
+  admin
+    .command('set')
+    .description('change settings in the settings file, if the result is valid')
+    .argument('<name=value...>', 'such as log-level=debug; paths are relative to the file')
+    .option('--config <file>', 'the settings file (LOCKHOLM_CONFIG; default: ./lockholm.yaml)')
+    .action(async (pairs: readonly string[], { config }: { readonly config?: string }) => {
+      const path = resolve(findSettingsFile(config) ?? DEFAULT_FILE);
+      const file = await DeclarationsFile.open(path);
+      const changes = pairs.map(parseChange);
+      const flags = Object.fromEntries(changes.map(({ name, value }) => [name, value]));
+      if (!file.isNew) flags.config = path;
+      asUsageError(() => loadSettings({ flags, env: {}, cwd: dirname(path) }));
+      for (const { key, value } of changes) file.set(key, value);
+      await file.write();
+      const next = changes.every(({ reloads }) => reloads)
+        ? 'run lockholm admin reload'
+        : 'restart the server';
+      print(`Changed ${path}. To apply it, ${next}.`);
+    });
+}
+
+function parseChange(pair: string) {
+  const [key = '', ...value] = pair.split('=');
+  const rows = settingRows.filter(({ takes }) => takes !== undefined);
+  const row = rows.find((each) => each.key === key);
+  if (row !== undefined && value.length > 0) return { ...row, value: value.join('=') };
+  const problem = row
+    ? `needs a value: ${key}=VALUE`
+    : `is not a setting${didYouMean(
+        key,
+        rows.map((each) => each.key),
+      )}`;
+  throw new Failure(`${key} ${problem}. To list the settings: lockholm serve --help-all`, EXIT_USAGE);
+}

@@ -1,0 +1,68 @@
+/** Finds the disks behind a path. Device numbers are not enough: two partitions or volumes of one disk are lost together. */
+import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+
+/** proc_pid_mountinfo(5). Only Linux has it. */
+const MOUNTS = '/proc/self/mountinfo';
+
+interface Mount {
+  readonly device: string;
+  readonly point: string;
+  readonly type: string;
+  readonly source: string;
+}
+
+/** Returns the absolute `path` if it exists, or else the innermost existing folder above it. */
+export const existingPart = (path: string): string => (existsSync(path) ? path : existingPart(dirname(path)));
+
+/** Whether `path` is `folder` or below it. Both are absolute, and links are not followed. */
+export const isWithin = (path: string, folder: string): boolean =>
+  join(path, '/').startsWith(join(folder, '/'));
+
+/** Whether two absolute paths, which need not exist yet, have a disk in common. */
+export const shareDisk = (one: string, other: string): boolean =>
+  !new Set(disksOf(one)).isDisjointFrom(new Set(disksOf(other)));
+
+/** Whether a restart of the machine erases what is at the path. */
+export const isInMemory = (path: string): boolean =>
+  ['tmpfs', 'ramfs', 'devtmpfs'].includes(mountOf(path)?.type ?? '');
+
+function disksOf(path: string): readonly string[] {
+  const mount = mountOf(path);
+  if (mount === undefined) return [String(statSync(existingPart(path)).dev)];
+  const { device, source, type } = mount;
+  if (type === 'zfs') return [`pool ${source.split('/')[0]}`];
+  // Btrfs reports a device number of its own, so its source must be looked up.
+  const name = source.startsWith('/dev/') && existsSync(source) && basename(realpathSync(source));
+  const block = [`/sys/dev/block/${device}`, ...(name ? [`/sys/class/block/${name}`] : [])].find(existsSync);
+  return block === undefined ? [device] : disksBelow(block);
+}
+
+/** Follows partitions, logical volumes, encryption and RAID in sysfs down to whole disks. */
+function disksBelow(link: string): readonly string[] {
+  const block = realpathSync(link);
+  if (existsSync(join(block, 'partition'))) return disksBelow(dirname(block));
+  const folder = join(block, 'slaves');
+  const below = existsSync(folder) ? readdirSync(folder) : [];
+  return below.length === 0 ? [block] : below.flatMap((name) => disksBelow(join(folder, name)));
+}
+
+function mountOf(path: string): Mount | undefined {
+  if (!existsSync(MOUNTS)) return undefined;
+  const real = realpathSync(existingPart(path));
+  const mounts = readFileSync(MOUNTS, 'utf8').trim().split('\n').map(parseMount);
+  return mounts
+    .sort((a, b) => a.point.length - b.point.length)
+    .findLast(({ point }) => isWithin(real, point));
+}
+
+function parseMount(line: string): Mount {
+  const fields = line
+    .split(' ')
+    .map((field) =>
+      field.replace(/\\([0-7]{3})/g, (_, octal) => String.fromCharCode(Number.parseInt(octal, 8))),
+    );
+  const [, , device = '', , point = ''] = fields;
+  const [type = '', source = ''] = fields.slice(fields.indexOf('-') + 1);
+  return { device, point, type, source };
+}

@@ -1,0 +1,80 @@
+/** `lockholm init` for nodes on PostgreSQL, with an interruption. */
+import assert from 'node:assert/strict';
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { openLocalAuthority } from '../../src/operator/tls/local-authority.ts';
+import { bucketFlags, startLockholmStore } from '../support/buckets.ts';
+import { lockholm } from '../support/command-line.ts';
+import { POSTGRES_PASSWORD, startPostgres } from '../support/postgres.ts';
+import { requirePrograms } from '../support/programs.ts';
+
+await requirePrograms('postgres');
+const cwd = mkdtempSync(join(tmpdir(), 'lockholm-init-'));
+const at = (path: string): string => join(cwd, path);
+const [postgres, store] = await Promise.all([startPostgres(), startLockholmStore()]);
+after(async () => {
+  await Promise.all([postgres.destroy(), store.stop()]);
+  rmSync(cwd, { recursive: true, force: true });
+});
+
+const { cert, key } = (await openLocalAuthority(cwd)).issue(['keys.test']);
+writeFileSync(at('tls.pem'), cert + key);
+writeFileSync(at('password'), POSTGRES_PASSWORD);
+const answers = [
+  ...'--law DE --provider nobody --public-url https://keys.test:4566 --tls-cert tls.pem --tls-key tls.pem'.split(
+    ' ',
+  ),
+  ...['--store', postgres.url.replace(`:${POSTGRES_PASSWORD}`, '')],
+  ...['--store-password-file', 'password', '--store-size', '100GiB'],
+  ...['objects', 'backup'].flatMap((name) => {
+    const bucket = store.newPrefix();
+    return [`--${name}`, bucket.url, ...bucketFlags(name, bucket)];
+  }),
+];
+
+async function init(code: number, folder: string, ...flags: readonly string[]): Promise<string> {
+  const run = await lockholm(['init', '--folder', folder, ...flags], { cwd, env: { HOME: cwd } });
+  assert.equal(run.code, code, run.stdout + run.stderr);
+  return run.stdout + run.stderr;
+}
+
+test('an interrupted run continues with the same seal and access key', async () => {
+  // This file makes the step before the last fail.
+  writeFileSync(at('.config'), '');
+  assert.match(await init(1, 'first', ...answers), /link .*repeat the command/s);
+  const secrets = () =>
+    ['seal/seal', 'recovery/seal', 'recovery/credentials'].map((name) =>
+      readFileSync(at(`first/${name}`), 'utf8'),
+    );
+  const before = secrets();
+  renameSync(at('.config'), at('obstacle'));
+  assert.match(await init(0, 'first', ...answers), /--another-node.*database password/s);
+  assert.deepEqual(secrets(), before);
+});
+
+test('a database in use, and a certificate for another name, are refused', async () => {
+  assert.match(await init(2, 'second', ...answers), /already belongs to a server/);
+  assert.match(await init(2, 'second', ...answers, '--public-url', 'https://other.test:4566'), /is for DNS:/);
+  assert.equal(existsSync(at('second')), false);
+});
+
+test('another node gets a service from the settings of the first', async () => {
+  mkdirSync(at('second'));
+  copyFileSync(at('first/lockholm.yaml'), at('second/lockholm.yaml'));
+  await init(0, 'second', '--another-node');
+  assert.match(
+    readFileSync(at('second/lockholm.service'), 'utf8'),
+    /serve --config \S+second\/lockholm.yaml/,
+  );
+});

@@ -1,0 +1,206 @@
+/** `lockholm init` up to its first write, and the checks of `doctor`. test/docs/production.system.test.ts has a whole run. */
+import '../support/separate-disks.ts';
+import assert from 'node:assert/strict';
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { PassThrough } from 'node:stream';
+import { after, test } from 'node:test';
+import type { Command } from 'commander';
+import { recordDrill } from '../../src/backup/drill-record.ts';
+import { initRepository } from '../../src/backup/repository/folder.ts';
+import { examine, type Subject } from '../../src/cli/doctor/check.ts';
+import { runChecks } from '../../src/cli/doctor.ts';
+import { completeAnswers, readAnswers } from '../../src/cli/init/answers.ts';
+import { filesBeside } from '../../src/cli/init/layout.ts';
+import { planServer } from '../../src/cli/init/plan.ts';
+import { unitText } from '../../src/cli/init/service.ts';
+import { registerInit } from '../../src/cli/init.ts';
+import { addServerOptions, resolveDataFolders } from '../../src/cli/program.ts';
+import { registerSet } from '../../src/cli/set.ts';
+import { DAY_MS } from '../../src/core/clock.ts';
+import { createSealFile } from '../../src/engine/seal/file.ts';
+import { openLocalAuthority } from '../../src/operator/tls/local-authority.ts';
+import { createFileDurably } from '../../src/platform/files/durable-file.ts';
+import { ServerSeal } from '../../src/seal/supervisor/server-seal.ts';
+import { findStartProblems } from '../../src/server/check.ts';
+import { loadSettings } from '../../src/settings/settings.ts';
+import { inThisProcess } from '../support/command-line.ts';
+import { person } from '../support/custodians.ts';
+
+const cwd = realpathSync(mkdtempSync(join(tmpdir(), 'lockholm-init-')));
+after(() => rmSync(cwd, { recursive: true, force: true }));
+const at = (path: string): string => join(cwd, path);
+const disks = ['disk', 'stick', 'backup', 'safe'].map(at);
+for (const disk of disks) mkdirSync(disk, { mode: 0o700 });
+process.env.TEST_DISKS = [cwd, ...disks].join(':');
+const env = { HOME: cwd, TEST_DISKS: process.env.TEST_DISKS };
+for (const name of ['ana', 'ben', 'cho', 'dee', 'eve']) writeFileSync(at(`${name}.pub`), person(name).sshKey);
+mkdirSync(at('used'));
+writeFileSync(at('used/seal'), 'precious');
+const noTerminal = { input: new PassThrough(), output: new PassThrough() };
+const planOf = async (flags: Record<string, string>) =>
+  planServer(
+    await completeAnswers(
+      readAnswers({ folder: at('new'), law: 'DE', provider: 'nobody', ...flags }),
+      noTerminal,
+    ),
+  );
+
+for (const [flags, code, message] of [
+  ['--dry-run', 0, /anonymous-requests.*NOT FIT.*--seal, --backup, --recovery-folder/s],
+  ['--law Germny', 2, /--law is not valid.*Germany/],
+  ['--provider Acme', 2, /no terminal.*--provider-law/s],
+  ['--legal-orders maybe', 2, /yes, no/],
+  ['--legal-orders yes', 2, /needs --custodians/],
+  ['--custodians ana.pub,ben.pub', 2, /at least 3/],
+  ['--custodians ana.pub,ben.pub,used/seal', 2, /not a public key/],
+  ['--custodians ana.pub,ben.pub,cho=ben.pub', 2, /the same key/],
+  ['--custodians ana.pub,ben.pub,cho.pub --approvals 2', 2, /no one to spare/],
+  ['--public-url http://example.com', 2, /such as https/],
+  ['--tls off', 2, /needs TLS/],
+  ['--tls-cert ana.pub --tls-key ben.pub', 1, /cannot be used/],
+  ['--store postgres://u:precious@db/x', 2, /--store-password-file/],
+  ['--data a\nUser=root', 2, /control character/],
+  ['--seal used/seal', 2, /never overwritten/],
+  ['--backup used', 2, /not empty/],
+  ['--seal new/data/seal', 2, /a folder of their own/],
+  ['--seal stick/seal', 2, /its copy .* would be on that disk/],
+  ['check init.yaml', 2, /serve --check --init/],
+] as const)
+  test(`init ${JSON.stringify(flags)} writes nothing`, async () => {
+    const before = readdirSync(cwd, { recursive: true });
+    const args = `init --folder new --law DE --provider nobody ${flags}`.split(' ');
+    const run = await inThisProcess(registerInit, args, { cwd, env });
+    assert.match(run.stdout + run.stderr, message);
+    assert.doesNotMatch(run.stderr, /precious/);
+    assert.deepEqual([run.code, readdirSync(cwd, { recursive: true })], [code, before]);
+  });
+
+test('a terminal gets questions, and a wrong answer is asked for again', async () => {
+  const [input, output] = [Object.assign(new PassThrough(), { isTTY: true }), new PassThrough()];
+  const typed = ['Atlantis', 'Germany', '', 'nobody'];
+  output.setEncoding('utf8').on('data', (text: string) => {
+    if (text.endsWith(': '))
+      setImmediate(() => input.write(`${text.endsWith(']: ') ? '' : typed.shift()}\n`));
+  });
+  const answers = await completeAnswers({ folder: cwd }, { input, output });
+  assert.deepEqual([answers.law, answers.provider, answers.data], ['DE', 'nobody', at('data')]);
+});
+
+test('a file of answers gives rules for legal orders, and flags override it', async () => {
+  const people = 'custodians: [ana.pub, ben.pub, cho.pub]\ncounsel: [dee.pub, eve.pub]';
+  writeFileSync(at('answers.yaml'), `${people}\nlegal-orders: true\ndata: there\nbackup-days: 3`);
+  const { rules, settings } = await planOf({ answers: at('answers.yaml'), 'backup-days': '9' });
+  assert.deepEqual(rules?.actions.disclose, { custodian: 1, counsel: 1 });
+  assert.deepEqual([settings.data, settings.backupDays], [at('there'), 9]);
+});
+
+test('the unit of a system service keeps its sandbox, and can use its folders and its port', async () => {
+  const { settings } = await planOf({
+    data: '/d',
+    seal: '/a 100%/seal',
+    backup: '/b',
+    'public-url': 'https://k.test',
+  });
+  assert.match(
+    unitText({ settings, layout: filesBeside('/etc/lockholm.yaml') }),
+    /User=lockholm.*ReadWritePaths=-\/d "-\/a 100%%" -\/b\n.*ProtectSystem=strict.*AmbientCapabilities=CAP_NET_BIND/s,
+  );
+});
+
+test('a file that appears meanwhile is not replaced', async () => {
+  await assert.rejects(createFileDurably(at('used/seal'), 'new', 0o600), { code: 'EEXIST' });
+  assert.equal(readFileSync(at('used/seal'), 'utf8'), 'precious');
+});
+
+test('commands find the installed settings, but not for a start or another data folder', async () => {
+  const file = at('.config/lockholm/lockholm.yaml');
+  mkdirSync(at('.config/lockholm'), { recursive: true });
+  writeFileSync(file, '');
+  const register = (program: Command) => {
+    for (const name of ['serve', 'status'])
+      addServerOptions(program.command(name)).action(({ config }) => console.log(config ?? ''));
+    resolveDataFolders(program, ({ data = '/installed' }) => data);
+  };
+  const found: string[] = [];
+  for (const line of ['status', 'status --data /installed', 'status --data /other', 'serve'])
+    found.push((await inThisProcess(register, line.split(' '), { cwd, env })).stdout.trim());
+  assert.deepEqual(found, [file, file, '', '']);
+});
+
+test('admin set writes no invalid settings', async () => {
+  const { code, stderr } = await inThisProcess(registerSet, ['set', 'tls-cert=file'], { cwd, env });
+  assert.match(stderr, /must be set together/);
+  assert.deepEqual([code, existsSync(at('lockholm.yaml'))], [2, false]);
+});
+
+test('doctor reports each defect of a stopped server, with a command', async (t) => {
+  const [data, seal, backup] = [at('disk'), at('stick/seal'), at('backup')];
+  const config = at('doctor.yaml');
+  writeFileSync(config, (await planOf({ data, seal, backup, 'recovery-folder': at('safe') })).settingsText);
+  createSealFile(seal);
+  await initRepository(backup, 'id');
+  for (const copy of ['safe/seal', 'backup/seal']) copyFileSync(seal, at(copy));
+  const { cert, key } = (await openLocalAuthority(data)).issue([]);
+  writeFileSync(at('tls.pem'), cert + key);
+  const drill = { time: Date.now(), passed: true, repository: backup, seal, unproved: 0 };
+  await recordDrill(data, drill);
+
+  async function problems(flags: Record<string, string> = {}, query: Subject['query'] = () => undefined) {
+    const subject = await examine(
+      { config, ...flags },
+      {
+        settings: (given) => loadSettings({ flags: given, env: {}, cwd }),
+        startProblems: findStartProblems,
+        describeSeal: async (settings) => new ServerSeal(settings.seal, () => settings).describe(),
+      },
+    );
+    const found = (await runChecks({ ...subject, query }, [])).filter(({ Level }) => Level === 'problem');
+    assert.ok(found.every(({ Command }) => Command));
+    assert.equal(found.shift()?.Check, 'server');
+    return found.map(({ Check }) => Check).join(' ');
+  }
+
+  const ownCertificate = { tls: 'off', tlsCert: 'tls.pem', tlsKey: 'tls.pem' };
+  for (const [flags, expected] of [
+    [{}, ''],
+    [ownCertificate, ''],
+    [{ seal: 'backup/seal' }, 'seal'],
+    [{ seal: 'used/seal' }, 'settings seal seal-copy'],
+    [{ recoveryFolder: '' }, 'seal-copy'],
+    [{ recoveryFolder: 'stick' }, 'seal-copy'],
+    [{ recoveryFolder: 'backup' }, 'seal-copy'],
+    [{ recoveryFolder: 'used' }, 'seal-copy'],
+    [{ backup: '' }, 'backup drill'],
+    [{ backup: 'disk/backup' }, 'settings backup drill'],
+    [{ backup: '/dev/shm/no-repository' }, 'settings backup drill'],
+    [{ tls: 'off' }, 'tls'],
+    [{ adminListen: '' }, 'monitoring'],
+    [{ adminListen: '0.0.0.0:9466' }, 'monitoring'],
+    [{ trustedProxies: '10.0.0.7,10.0.0.0/8' }, 'proxies'],
+    [{ devOpen: 'true' }, 'dev'],
+    [{ facts: '[]' }, 'facts'],
+  ] as const)
+    assert.equal(await problems(flags), expected, JSON.stringify(flags));
+  assert.equal(
+    await problems({}, (program) => (program === 'systemctl' ? 'MainPID=0' : 'no')),
+    'service clock',
+  );
+  await recordDrill(data, { ...drill, passed: false });
+  assert.equal(await problems(), 'drill');
+  await recordDrill(data, drill);
+  t.mock.timers.enable({ apis: ['Date'], now: Date.now() + 400 * DAY_MS });
+  assert.equal(await problems(), 'drill');
+  assert.equal(await problems(ownCertificate), 'settings drill tls');
+});

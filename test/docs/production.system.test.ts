@@ -1,0 +1,120 @@
+/** Runs docs/operate/production.md under one folder. The disks and systemd are simulated; the unit's commands are real. */
+import assert from 'node:assert/strict';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
+import { runShell, shellBlocks } from '../support/documents.ts';
+import { lockholmMain, programEnvironment } from '../support/environment.ts';
+import { reservePorts } from '../support/free-address.ts';
+import { requirePrograms, skipWithout } from '../support/programs.ts';
+
+await requirePrograms('bash', 'ssh-keygen');
+const home = realpathSync(mkdtempSync(join(tmpdir(), 'lockholm-production-')));
+const at = (path: string): string => join(home, path);
+const read = (path: string): string => readFileSync(at(path), 'utf8');
+const port = await reservePorts();
+// The certificate has this address only because of --public-url.
+const url = `https://127.0.0.2:${port}`;
+const disks = ['server', 'mnt/seal', 'mnt/backups', 'media/safe'].map(at);
+for (const folder of [...disks, at('bin')]) mkdirSync(folder, { recursive: true, mode: 0o700 });
+
+const programs = {
+  lockholm: `exec '${process.execPath}' --import '${import.meta.resolve('../support/separate-disks.ts')}' '${lockholmMain}' "$@"`,
+  systemctl: `cd; words() { sed -n "s|^$1=.*/bin/lockholm[^ ]* ||p" server/lockholm.service; }
+    if [ $1 != enable ]; then echo UnitFileState=enabled; echo MainPID=$(cat pid); exit; fi
+    (lockholm $(words ExecStart) & echo $! > pid; wait; rm pid) > log 2>&1 &
+    lockholm $(words ExecStartPost)`,
+  loginctl: 'echo yes',
+  timedatectl: 'echo yes',
+};
+for (const [name, script] of Object.entries(programs))
+  writeFileSync(at(`bin/${name}`), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+
+async function shell(script: string, code = 0) {
+  const env = {
+    ...programEnvironment,
+    PATH: `${at('bin')}:${process.env.PATH}`,
+    HOME: home,
+    TEST_DISKS: disks.join(':'),
+  };
+  const run = await runShell(script, { cwd: home, env });
+  assert.equal(run.code, code, run.stdout + run.stderr);
+  return run;
+}
+
+async function stopService(): Promise<void> {
+  if (existsSync(at('pid'))) process.kill(Number(read('pid')));
+  while (existsSync(at('pid'))) await delay(50);
+}
+after(async () => {
+  await stopService();
+  rmSync(home, { recursive: true, force: true });
+});
+
+const ports = `--listen 0.0.0.0:${port} --admin-listen 127.0.0.1:${port + 1} --volume-listen 127.0.0.1:${port + 2} --console-listen off`;
+const [setUp = '', sign = '', finish = '', accept = ''] = shellBlocks('docs/operate/production.md').map(
+  (block) =>
+    block
+      .replace(/ \/(mnt|media)\//g, ` ${home}/$1/`)
+      .replace('https://keys.example.com:4566', `${url} --folder server ${ports}`)
+      .replaceAll('/etc/lockholm/', 'server/')
+      .replaceAll(' --key ', ' --yes --key '),
+);
+const init = setUp.slice(0, setUp.indexOf('\nsystemctl'));
+
+async function problems(): Promise<readonly string[]> {
+  const { Findings } = JSON.parse((await shell('lockholm doctor --json', 1)).stdout);
+  return Findings.flatMap(({ Check, Level }: Record<string, string>) => (Level === 'problem' ? Check : []));
+}
+
+test('five commands and three signatures give a server on which doctor is clean', async () => {
+  assert.equal((setUp + finish).match(/^\w/gm)?.length, 5);
+  await shell(`for name in ana ben cho; do ssh-keygen -q -t ed25519 -N '' -f $name; done`);
+  const { stdout } = await shell(setUp);
+  assert.match(stdout, /copy of the seal +\S+safe\/lockholm\/seal +a security officer/);
+  assert.doesNotMatch(stdout, /NOT FIT/);
+  assert.deepEqual(await problems(), ['drill', 'custodians']);
+  assert.match((await shell(sign)).stderr, /It is forbidden to disclose/);
+  assert.match((await shell(finish)).stdout, /The drill passed.*\nNo problems\./s);
+});
+
+test('the root access key works at the public address, and the facts were in force from the start', async () => {
+  const { stdout } =
+    await shell(`AWS_SHARED_CREDENTIALS_FILE=media/safe/lockholm/credentials lockholm key create first > created
+    lockholm custody ask 'US government' first`);
+  assert.match(stdout, /^Yes, for ever\. The US government can order Acme Hosting/);
+});
+
+test('systemd accepts the unit', { skip: skipWithout('systemd-analyze') }, async () => {
+  assert.doesNotMatch((await shell('systemd-analyze verify server/lockholm.service')).stderr, /lockholm/);
+});
+
+test('a repetition changes nothing, and other answers are refused', async () => {
+  assert.match((await shell(init)).stdout, /nothing was changed/);
+  assert.match(
+    (await shell(`${init} --law FR --legal-orders yes`, 2)).stderr,
+    /other answers for: facts, custodians/,
+  );
+});
+
+test('a finding can be accepted, and stays until the running server has the mended setting', async () => {
+  assert.match((await shell(accept)).stdout, /"Clean": true.*"Level": "accepted"/s);
+  await shell('lockholm admin set anonymous-requests=0');
+  assert.deepEqual(await problems(), ['anonymous']);
+});
+
+test('doctor works while the server is down, and with the recovery disk in the safe', async () => {
+  await stopService();
+  await shell('mv media/safe/lockholm/* server/data/');
+  assert.deepEqual(await problems(), ['server', 'seal', 'credentials']);
+});
