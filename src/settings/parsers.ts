@@ -165,5 +165,5 @@ export const httpsOrigin: Parser<string | null> = (raw) => {
   if (raw === '') return null;
   const url = URL.parse(String(raw));
   if (url?.protocol === 'https:' && url.href === `${url.origin}/`) return url.origin;
-  throw new NotAllowed('an address without a path, such as https://keys.example.com:4566');
+  throw new NotAllowed('an HTTPS address without a path, such as https://keys.example.com');
 };

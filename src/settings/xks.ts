@@ -1,16 +1,9 @@
 /** The settings of the listener for XKS proxies. */
 import { isLoopback } from '../core/loopback.ts';
-import { listenAddress, optionalPath, type Parser } from './parsers.ts';
+import { httpsOrigin, listenAddress, optionalPath, type Parser } from './parsers.ts';
 import { NotAllowed } from './problems.ts';
 import { row, type SettingRow } from './row.ts';
 import type { Settings } from './values.ts';
-
-const httpsOrigin: Parser<string | null> = (raw) => {
-  if (raw === '') return null;
-  const url = URL.parse(String(raw));
-  if (url?.protocol === 'https:' && url.href === `${url.origin}/`) return url.origin;
-  throw new NotAllowed('an HTTPS address without a path, such as https://xks.example.com');
-};
 
 const hostName: Parser<string | null> = (raw) => {
   if (typeof raw === 'string' && /^[\w.-]*$/.test(raw)) return raw || null;

@@ -47,7 +47,7 @@ export function registerDrill(backup: Command, settings: BackupSettings, run: Ru
     .option('--json', 'print JSON')
     .addHelpText(
       'after',
-      '\nRun it as the server’s user. To test the recovery copy of the seal, name it with --seal.',
+      '\nRun it as root or as the server’s user. To test the recovery copy of the seal, name it with --seal.',
     )
     .action(async ({ scratch, json }: { readonly scratch?: string; readonly json?: boolean }) => {
       const [line, stopping] = [progressLine(), new AbortController()];

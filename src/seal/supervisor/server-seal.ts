@@ -77,6 +77,11 @@ export class ServerSeal {
     return this.#held ?? openByFile(loadSeal(this.#path).seal);
   }
 
+  /** Keeps the keys in memory, for a process that is about to lose its access to the file. */
+  holdKeys(): void {
+    this.#held = this.keys();
+  }
+
   /** Tries each slot that has a program, and records its problem. */
   async tryPrograms(signal?: AbortSignal): Promise<void> {
     const { seal } = this.#loaded;

@@ -1,6 +1,6 @@
 /** `lockholm backup drill`: restores the newest point, and starts a server on it that only reads (docs/decisions/drill.md). */
 
-import { statfsSync } from 'node:fs';
+import { statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type DrillCounts, recordDrill } from '../../backup/drill-record.ts';
 import { bucketRepository } from '../../backup/repository/bucket.ts';
@@ -41,6 +41,7 @@ export async function runDrill(settings: Settings, options: DrillOptions): Promi
   const seal = await requireOpenSeal(settings, options.findShares, 'A drill decrypts the backup');
   // A front that starts with such a seal would complete the rotation, and rewrite the file.
   if (seal.isRotating) throw new Error('The seal is being rotated. Repeat the drill when that is complete.');
+  becomeOwner(settings.data, seal);
   const { path: data } = await openDataFolder(settings.data);
   await using closing = new AsyncDisposableStack();
   const scratch = await createScratch(data, options.scratch ?? data, closing);
@@ -59,6 +60,17 @@ export async function runDrill(settings: Settings, options: DrillOptions): Promi
     await record(false, 0);
     throw error;
   }
+}
+
+/** Root can read the seal's copy, which the server's user cannot. The rest of the drill runs as that user. */
+function becomeOwner(data: string, seal: ServerSeal): void {
+  const owner = statSync(data, { throwIfNoEntry: false });
+  if (process.getuid?.() !== 0 || owner === undefined || owner.uid === 0) return;
+  seal.holdKeys();
+  process.chdir('/');
+  process.setgroups?.([]);
+  process.setgid?.(owner.gid);
+  process.setuid?.(owner.uid);
 }
 
 const sum = (counts: DrillCounts['read']): number => Object.values(counts).reduce((a, b) => a + b, 0);
