@@ -69,7 +69,7 @@ export class HsmHosts {
     const wasConnected = host.machineId !== undefined;
     this.#all = this.#all.filter((each) => each !== host);
     host.close();
-    if (wasConnected) this.#events?.lost();
+    if (wasConnected) this.#events?.lost(host.options.account);
   }
 
   /** Allows this node to change the hosts during a term, and locks former leaders out. Undefined ends that. */
@@ -148,7 +148,7 @@ export class HsmHosts {
       ...events,
       attached: () => {
         this.#claim(host);
-        events.attached();
+        events.attached(host.options.account);
       },
     });
   }

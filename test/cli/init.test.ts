@@ -44,7 +44,7 @@ const at = (path: string): string => join(cwd, path);
 const disks = ['disk', 'stick', 'backup', 'safe'].map(at);
 for (const disk of disks) mkdirSync(disk, { mode: 0o700 });
 process.env.TEST_DISKS = [cwd, ...disks].join(':');
-const env = { HOME: cwd, TEST_DISKS: process.env.TEST_DISKS };
+const env = { XDG_CONFIG_HOME: at('.config'), TEST_DISKS: process.env.TEST_DISKS };
 for (const name of ['ana', 'ben', 'cho', 'dee', 'eve']) writeFileSync(at(`${name}.pub`), person(name).sshKey);
 mkdirSync(at('used'));
 writeFileSync(at('used/seal'), 'precious');

@@ -24,13 +24,14 @@ export async function startHsmMachine(
   data: string,
   listen = 'localhost:0',
   args: readonly string[] = [],
+  env: Readonly<Record<string, string>> = {},
 ): Promise<HsmMachine> {
   const child = spawn(
     process.execPath,
     [lockholmMain, 'hsm', 'host', '--data', data, '--listen', listen, ...args],
     {
       stdio: ['ignore', 'pipe', 'pipe'],
-      env: programEnvironment,
+      env: { ...programEnvironment, ...env },
     },
   );
   const exited = once(child, 'exit');

@@ -9,6 +9,7 @@ import type { FrontRows } from '../../platform/database/rows-contract.ts';
 import { rulesTable } from '../../platform/service/custodians/rules.ts';
 import { type EventParts, encodeServerEvent } from '../../platform/service/server-event.ts';
 import type { Domain } from '../../seal/domain-keys/domain.ts';
+import { DEFAULT_GRACE_DAYS } from '../../settings/objects.ts';
 import type { StartContext } from '../../settings/start-context.ts';
 import { settingRows } from '../../settings/table.ts';
 import { loadRules } from './gate.ts';
@@ -59,8 +60,8 @@ export async function openCustodians(
       const settings: JsonObject = {
         devices: [],
         'volume-host': null,
+        'objects-grace-days': DEFAULT_GRACE_DAYS,
         'public-url': null,
-        'objects-grace-days': 30,
         ...signed,
       };
       approved = settings;
