@@ -3,11 +3,11 @@ import { messageOf } from '../core/errors.ts';
 import { accessChecks } from './doctor/access.ts';
 import {
   type Check,
+  type Checkup,
   type DoctorParts,
   examine,
   type Finding,
   problem,
-  type Subject,
 } from './doctor/check.ts';
 import { dataChecks } from './doctor/data.ts';
 import { operationChecks } from './doctor/operation.ts';
@@ -42,13 +42,13 @@ export function registerDoctor(program: Command, parts: DoctorParts): void {
 
 /** Returns at least one finding for each check. A check that cannot be completed is a problem. */
 export async function runChecks(
-  subject: Subject,
+  checkup: Checkup,
   accepted: readonly string[],
 ): Promise<readonly NamedFinding[]> {
   const all: NamedFinding[] = [];
   for (const [Check, check] of Object.entries(checks)) {
-    const found = await Promise.try(check, subject).catch((error: unknown) =>
-      problem(`This could not be checked: ${messageOf(error)}`, `sudo ${subject.command('doctor')}`),
+    const found = await Promise.try(check, checkup).catch((error: unknown) =>
+      problem(`This could not be checked: ${messageOf(error)}`, `sudo ${checkup.command('doctor')}`),
     );
     const findings = [found].flat().filter((each) => each !== false);
     if (findings.length === 0) all.push({ Check, Level: 'ok' });

@@ -19,7 +19,7 @@ import { after, test } from 'node:test';
 import type { Command } from 'commander';
 import { recordDrill } from '../../src/backup/drill-record.ts';
 import { initRepository } from '../../src/backup/repository/folder.ts';
-import { examine, type Subject } from '../../src/cli/doctor/check.ts';
+import { type Checkup, examine } from '../../src/cli/doctor/check.ts';
 import { runChecks } from '../../src/cli/doctor.ts';
 import { completeAnswers, readAnswers } from '../../src/cli/init/answers.ts';
 import { filesBeside } from '../../src/cli/init/layout.ts';
@@ -157,8 +157,8 @@ test('doctor reports each defect of a stopped server, with a command', async (t)
   const drill = { time: Date.now(), passed: true, repository: backup, seal, unproved: 0 };
   await recordDrill(data, drill);
 
-  async function problems(flags: Record<string, string> = {}, query: Subject['query'] = () => undefined) {
-    const subject = await examine(
+  async function problems(flags: Record<string, string> = {}, query: Checkup['query'] = () => undefined) {
+    const checkup = await examine(
       { config, ...flags },
       {
         settings: (given) => loadSettings({ flags: given, env: {}, cwd }),
@@ -166,7 +166,7 @@ test('doctor reports each defect of a stopped server, with a command', async (t)
         describeSeal: async (settings) => new ServerSeal(settings.seal, () => settings).describe(),
       },
     );
-    const found = (await runChecks({ ...subject, query }, [])).filter(({ Level }) => Level === 'problem');
+    const found = (await runChecks({ ...checkup, query }, [])).filter(({ Level }) => Level === 'problem');
     assert.ok(found.every(({ Command }) => Command));
     assert.equal(found.shift()?.Check, 'server');
     return found.map(({ Check }) => Check).join(' ');

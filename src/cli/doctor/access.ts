@@ -12,7 +12,7 @@ import { dateProblem } from '../../platform/service/custodians/actions.ts';
 import { fetchCustodians } from '../custodians/show.ts';
 import { filesBeside } from '../init/layout.ts';
 import { quoteForShell } from '../output.ts';
-import { type Check, needsServer, note, problem, type Subject } from './check.ts';
+import { type Check, type Checkup, needsServer, note, problem } from './check.ts';
 
 const credentials: Check = async ({ settings: { data, recoveryFolder } }) => {
   const folders = [
@@ -31,11 +31,11 @@ const credentials: Check = async ({ settings: { data, recoveryFolder } }) => {
   );
 };
 
-const tls: Check = (subject) => {
-  const { settings, status, set } = subject;
+const tls: Check = (checkup) => {
+  const { settings, status, set } = checkup;
   const isPlain =
     (settings.tls === 'off' && settings.tlsCert === null) || status?.Endpoint.startsWith('http:');
-  if (!isPlain) return checkExpiry(subject);
+  if (!isPlain) return checkExpiry(checkup);
   const mend =
     settings.store === null && settings.tlsCert === null
       ? set('tls=auto')
@@ -46,7 +46,7 @@ const tls: Check = (subject) => {
 };
 
 /** The server renews the certificate of `tls: auto`, so only its authority can expire. */
-function checkExpiry({ settings: { tlsCert, data }, command, set }: Subject) {
+function checkExpiry({ settings: { tlsCert, data }, command, set }: Checkup) {
   const path = tlsCert ?? authorityPath(data);
   if (tlsCert === null && !existsSync(path)) return false;
   const validity = new Validity(readFileSync(path, 'utf8'), tlsCert === null ? 'authorities' : 'servers');
@@ -74,14 +74,14 @@ const anonymous: Check = ({ settings, status, command, set }) =>
     `${set('anonymous-requests=0')} && ${command('admin', 'reload')}`,
   );
 
-const dev: Check = (subject) => {
-  const access = subject.status?.Access;
-  if (subject.settings.dev || access?.Dev)
+const dev: Check = (checkup) => {
+  const access = checkup.status?.Access;
+  if (checkup.settings.dev || access?.Dev)
     return problem(
       'This server was created with --dev, which checks no signature. Set up a new one.',
       'lockholm init',
     );
-  return access === undefined && needsServer(subject);
+  return access === undefined && needsServer(checkup);
 };
 
 const facts: Check = ({ settings, status, command }) => {
@@ -113,9 +113,9 @@ function missingFacts(
 
 const REQUEST = ['--request', 'FILE', '--by', 'NAME', '--reason', 'TEXT'];
 
-const custodians: Check = async (subject) => {
-  const { settings, status, file, command } = subject;
-  if (status === undefined) return needsServer(subject);
+const custodians: Check = async (checkup) => {
+  const { settings, status, file, command } = checkup;
+  if (status === undefined) return needsServer(checkup);
   const found = await fetchCustodians(settings.data);
   if (found !== null)
     return (

@@ -23,7 +23,7 @@ export const note = (Detail: string, Command: string): Finding => ({ Level: 'not
 
 /** `false` stands for no finding. */
 type Findings = Finding | false | readonly (Finding | false)[];
-export type Check = (subject: Subject) => Findings | Promise<Findings>;
+export type Check = (checkup: Checkup) => Findings | Promise<Findings>;
 
 /** The code of the server that the command needs. */
 export interface DoctorParts {
@@ -32,7 +32,7 @@ export interface DoctorParts {
   describeSeal(settings: Settings): Promise<SealState>;
 }
 
-export interface Subject {
+export interface Checkup {
   /** The next start uses these. A running server may have others, so checks look at its status too. */
   readonly settings: Settings;
   readonly status: Status | undefined;
@@ -54,11 +54,11 @@ export interface Subject {
 }
 
 /** Collects what the checks share. It rejects only if the settings are invalid. */
-export async function examine(flags: Flags, parts: DoctorParts): Promise<Subject> {
+export async function examine(flags: Flags, parts: DoctorParts): Promise<Checkup> {
   const settings = parts.settings(flags);
   const named = findSettingsFile(flags.config);
   const file = named === undefined ? undefined : resolve(named);
-  let outage: Subject['outage'];
+  let outage: Checkup['outage'];
   const status = await callOperator(settings.data, 'GetStatus', {}).catch((error: unknown) => {
     outage = { reason: messageOf(error), isRunning: error instanceof OperatorFailure };
     return undefined;
@@ -83,7 +83,7 @@ export async function examine(flags: Flags, parts: DoctorParts): Promise<Subject
 }
 
 /** The finding of a check that only a running server can answer. */
-export const needsServer = ({ command }: Subject): Finding =>
+export const needsServer = ({ command }: Checkup): Finding =>
   note('This can be checked only while a server of this release runs.', command('doctor'));
 
 function query(program: string, ...args: readonly string[]): string | undefined {

@@ -8,7 +8,7 @@ import { isInMemory, shareDisk } from '../../platform/files/disks.ts';
 import { openingSlots, otherSeals, type SealState } from '../../seal/state.ts';
 import type { Settings } from '../../settings/settings.ts';
 import { quoteForShell } from '../output.ts';
-import { type Check, note, problem, type Subject } from './check.ts';
+import { type Check, type Checkup, note, problem } from './check.ts';
 
 const DRILL_DAYS = 90;
 
@@ -43,8 +43,8 @@ const seal: Check = ({ seals, settings, command, set }) => {
   });
 };
 
-const sealCopy: Check = (subject) => {
-  const { settings, set } = subject;
+const sealCopy: Check = (checkup) => {
+  const { settings, set } = checkup;
   const { seal: path, recoveryFolder: folder } = settings;
   const name = set('recovery-folder=/REMOVABLE-DISK');
   if (folder === null)
@@ -54,7 +54,7 @@ const sealCopy: Check = (subject) => {
     );
   const copy = join(folder, 'seal');
   const renew = `cp --backup=numbered ${quoteForShell(path)} ${quoteForShell(copy)}`;
-  if (!existsSync(copy)) return checkAbsentCopy(subject, copy, renew);
+  if (!existsSync(copy)) return checkAbsentCopy(checkup, copy, renew);
   const move = `mv ${quoteForShell(folder)}/* /REMOVABLE-DISK/ && ${name}`;
   const beside = findDataBeside(copy, settings) ?? (shareDisk(copy, path) ? dirname(path) : undefined);
   return [
@@ -69,7 +69,7 @@ const hasChanged = ({ Generation, Slots, RemovedSlots }: SealState): boolean =>
   Generation > 1 || Slots.length + RemovedSlots.length > 1;
 
 /** The copy belongs in a safe. Then only a drill with it shows that it is current. */
-async function checkAbsentCopy({ settings, seals, command }: Subject, copy: string, renew: string) {
+async function checkAbsentCopy({ settings, seals, command }: Checkup, copy: string, renew: string) {
   const last = await readLastDrill(settings.data);
   if (last?.passed && last.seal === copy && last.time > statSync(settings.seal).mtimeMs) return false;
   const prove = command('backup', 'drill', '--seal', copy);

@@ -4,24 +4,24 @@ import { dirname, join } from 'node:path';
 import { isLoopback } from '../../core/loopback.ts';
 import { processUser } from '../../core/process-user.ts';
 import { quoteForShell } from '../output.ts';
-import { type Check, note, problem, type Subject } from './check.ts';
+import { type Check, type Checkup, note, problem } from './check.ts';
 
 /** Returns the properties of the service. They are empty without systemd. */
-function showUnit({ query, manager }: Subject): Readonly<Record<string, string | undefined>> {
+function showUnit({ query, manager }: Checkup): Readonly<Record<string, string | undefined>> {
   const text = query('systemctl', ...manager, 'show', 'lockholm', '--property=UnitFileState,MainPID');
   return Object.fromEntries(text?.split('\n').map((line) => line.split('=')) ?? []);
 }
 
-const systemctl = ({ manager }: Subject, words: string): string => ['systemctl', ...manager, words].join(' ');
+const systemctl = ({ manager }: Checkup, words: string): string => ['systemctl', ...manager, words].join(' ');
 
-const server: Check = (subject) => {
-  const { status, outage, command } = subject;
+const server: Check = (checkup) => {
+  const { status, outage, command } = checkup;
   if (status !== undefined)
     return status.Problems.map(({ Kind, Detail, Advice }) =>
       problem(`${Kind} (${Detail}). ${Advice}`, /`(lockholm [^`]+)`/.exec(Advice)?.[1] ?? command('status')),
     );
   if (outage?.isRunning) return problem(outage.reason, command('status'));
-  const start = showUnit(subject).UnitFileState ? systemctl(subject, 'start lockholm') : command('serve');
+  const start = showUnit(checkup).UnitFileState ? systemctl(checkup, 'start lockholm') : command('serve');
   return problem(`${outage?.reason.split('. ')[0]}.`, start);
 };
 
@@ -35,12 +35,12 @@ const settings: Check = ({ startProblems, settings: { seal, backup }, status, co
     ),
 ];
 
-const service: Check = (subject) => {
-  const { status, file, manager, query } = subject;
-  const { UnitFileState, MainPID } = showUnit(subject);
+const service: Check = (checkup) => {
+  const { status, file, manager, query } = checkup;
+  const { UnitFileState, MainPID } = showUnit(checkup);
   const isOfUser = manager.length > 0;
   const unit = isOfUser && file ? quoteForShell(join(dirname(file), 'lockholm.service')) : 'lockholm';
-  const enable = systemctl(subject, `enable --now ${unit}`);
+  const enable = systemctl(checkup, `enable --now ${unit}`);
   if (MainPID === undefined)
     return note('systemd does not answer. Make sure that the server starts with the machine.', enable);
   if (status !== undefined && MainPID !== String(status.ProcessId))

@@ -25,13 +25,8 @@ function launch(site: Site, words: readonly string[]) {
     log = `${log}${chunk}`.slice(-4000);
   });
   child.stdout?.resume();
-  const failure = () =>
-    new Failure(
-      `lockholm ${words[0]} failed: ${log
-        .split(/^lockholm: /m)
-        .at(-1)
-        ?.trim()}`,
-    );
+  const lastLines = () => log.trim().split('\n').slice(-5).join('\n');
+  const failure = () => new Failure(`lockholm ${words[0]} failed:\n${lastLines()}`);
   return { child, failure, succeeded: once(child, 'close').then(([code]) => code === 0) };
 }
 

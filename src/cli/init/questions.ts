@@ -11,7 +11,7 @@ import { integer, oneOf, path } from '../../settings/parsers.ts';
 import { NotAllowed } from '../../settings/problems.ts';
 import type { SettingRow } from '../../settings/row.ts';
 import { settingRows } from '../../settings/table.ts';
-import { NOBODY } from '../custody/declared-answers.ts';
+import { NOBODY as OWN_MACHINE } from '../custody/declared-answers.ts';
 import { defaultPlaces, layoutFor } from './layout.ts';
 
 /** Valid answers, by the names of their flags. Paths are absolute. */
@@ -160,14 +160,14 @@ export const questions: readonly Question[] = [
   {
     key: 'provider',
     takes: '<name>',
-    text: `who rents out this machine, or "${NOBODY}" if it is your own`,
+    text: `who rents out this machine, or "${OWN_MACHINE}" if it is your own`,
     parse: String,
   },
   {
     key: 'provider-law',
     ...laws,
     text: 'the law of that provider',
-    applies: ({ provider = NOBODY }) => provider !== NOBODY,
+    applies: ({ provider = OWN_MACHINE }) => provider !== OWN_MACHINE,
   },
   {
     key: 'self-hosted',
