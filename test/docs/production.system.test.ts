@@ -89,9 +89,11 @@ test('five commands and three signatures give a server on which doctor is clean'
 });
 
 test('the root access key works at the public address, and the facts were in force from the start', async () => {
-  const { stdout } =
-    await shell(`AWS_SHARED_CREDENTIALS_FILE=media/safe/lockholm/credentials lockholm key create first > created
-    lockholm custody ask 'US government' first`);
+  const { stdout } = await shell(
+    `AWS_SHARED_CREDENTIALS_FILE=media/safe/lockholm/credentials lockholm key create first > created
+    lockholm custody ask 'US government' first`,
+    3,
+  );
   assert.match(stdout, /^Yes, for ever\. The US government can order Acme Hosting/);
 });
 
