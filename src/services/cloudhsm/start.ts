@@ -27,6 +27,7 @@ export interface CloudHsmParts {
   readonly clock: Clock;
   readonly events: EventsOf<ClusterEventName>;
   readonly rows: Rows;
+  readonly ledger: CloudHsm['ledger'];
   readonly host: HsmHosts;
   readonly settings: Pick<ServiceSettings, 'hsmNetwork' | 'hsmPort' | 'regions'>;
   readonly authorizer: CloudHsm['authorizer'];
@@ -38,6 +39,7 @@ export interface CloudHsmParts {
 /** Creates the dependencies of CloudHSM operations, the cluster directory and the reconciler. It starts no HSM. */
 export function bindCloudHsm({
   rows,
+  ledger,
   host,
   settings,
   log,
@@ -49,6 +51,7 @@ export function bindCloudHsm({
 }: CloudHsmParts) {
   const cloudHsm: CloudHsm = {
     rows,
+    ledger,
     clusters: new Clusters(rows),
     backups: new Backups(rows),
     host,

@@ -6,6 +6,7 @@
 import { isDiskFull } from '../../core/outage.ts';
 import { yieldIfDue } from '../../core/time-slice.ts';
 import type { Attachment } from '../attachments.ts';
+import { VolumeError } from '../errors.ts';
 import { BLOCK_SIZE } from '../layout.ts';
 import { type Channel, Disconnect } from './channel.ts';
 import type { Extensions } from './handshake.ts';
@@ -204,7 +205,8 @@ export class Transmission {
 
   #errorOf(error: unknown): number {
     this.#observer.counters.failedRequests += 1;
-    if (isDiskFull(error)) return nbdErrors.noSpace;
+    if (isDiskFull(error) || (error instanceof VolumeError && error.code === 'over-share'))
+      return nbdErrors.noSpace;
     if (!this.#attachment.image.isClosed) this.#observer.reportFailure(error);
     return nbdErrors.io;
   }
