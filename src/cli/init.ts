@@ -6,7 +6,13 @@ import { terminal } from './hsm/prompt.ts';
 import { completeAnswers, readAnswers } from './init/answers.ts';
 import { layoutFor } from './init/layout.ts';
 import { planServer } from './init/plan.ts';
-import { checkPlan, checkSite, requireSameAnswers, writtenSettings } from './init/preflight.ts';
+import {
+  checkPlan,
+  checkSite,
+  requireFreePorts,
+  requireSameAnswers,
+  writtenSettings,
+} from './init/preflight.ts';
 import { type Answers, questions, unaskedSettings } from './init/questions.ts';
 import { nodeSteps, type Step, serverSteps } from './init/steps.ts';
 import { showNextSteps, showSecrets, showSharedDisks, startCommand } from './init/summary.ts';
@@ -83,6 +89,7 @@ async function addNode({ folder, ...others }: Answers, isDryRun: boolean): Promi
   if (!existsSync(site.settings.seal))
     throw refusal(`needs a copy of the first node’s seal in ${site.settings.seal}`);
   checkSite(site);
+  if (!existsSync(layout.unit)) await requireFreePorts(site);
   await runSteps(nodeSteps(site), isDryRun);
   if (!isDryRun) print(`\nNext:\n  ${startCommand(layout)}`);
 }

@@ -3,7 +3,8 @@ import { lstatSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { Command, CommanderError, Help } from 'commander';
 import { EXIT_FAILURE, EXIT_USAGE, Failure, report } from './failure.ts';
-import { findInstalledFile, findSettingsFile } from './settings-file.ts';
+import { findInstalledFile } from './init/layout.ts';
+import { findSettingsFile } from './settings-file.ts';
 
 /** Flags as given on the command line, by option's name. */
 export type Flags = Readonly<Record<string, string | undefined>>;

@@ -5,6 +5,8 @@ import { loadSettings } from '../settings/settings.ts';
 import { settingRows } from '../settings/table.ts';
 import { DeclarationsFile } from './custody/declarations-file.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
+import { filesBeside } from './init/layout.ts';
+import { commandsForNewFolders } from './init/service.ts';
 import { print } from './output.ts';
 import { asUsageError, DEFAULT_FILE, findSettingsFile } from './settings-file.ts';
 
@@ -21,13 +23,16 @@ export function registerSet(admin: Command): void {
       const changes = pairs.map(parseChange);
       const flags = Object.fromEntries(changes.map(({ name, value }) => [name, value]));
       if (!file.isNew) flags.config = path;
-      asUsageError(() => loadSettings({ flags, env: {}, cwd: dirname(path) }));
+      const settings = asUsageError(() => loadSettings({ flags, env: {}, cwd: dirname(path) }));
       for (const { key, value } of changes) file.set(key, value);
       await file.write();
       const next = changes.every(({ reloads }) => reloads)
         ? 'run lockholm admin reload'
         : 'restart the server';
       print(`Changed ${path}. To apply it, ${next}.`);
+      const isMove = changes.some(({ name }) => ['data', 'seal', 'backup', 'loneSnapshots'].includes(name));
+      const commands = isMove ? commandsForNewFolders({ layout: filesBeside(path), settings }) : [];
+      if (commands.length > 0) print(`Before that, let the service write there:\n  ${commands.join('\n  ')}`);
     });
 }
 

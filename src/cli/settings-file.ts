@@ -1,31 +1,10 @@
-import { accessSync, constants, existsSync, lstatSync, realpathSync } from 'node:fs';
+import { lstatSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
-import { homedir } from 'node:os';
-import { join, resolve } from 'node:path';
 import { SettingsError } from '../settings/problems.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
 
 export const DEFAULT_FILE = 'lockholm.yaml';
 export const SYSTEM_FILE = '/etc/lockholm.yaml';
-
-/** The link to the settings that `lockholm init` wrote for this user. XDG Base Directory Specification, "XDG_CONFIG_HOME". */
-export const userSettingsLink = (): string =>
-  resolve(process.env.XDG_CONFIG_HOME || join(homedir(), '.config'), 'lockholm', DEFAULT_FILE);
-
-/** Returns the settings that `lockholm init` wrote, if this user can read them and ./data is not another server's. */
-export function findInstalledFile(): string | undefined {
-  if (existsSync(join('data', 'VERSION'))) return undefined;
-  for (const locate of [userSettingsLink, () => SYSTEM_FILE]) {
-    try {
-      const path = realpathSync(locate());
-      accessSync(path, constants.R_OK);
-      if (isOwnFile(path)) return path;
-    } catch {
-      // The file is missing or not for this user, or the user has no home folder.
-    }
-  }
-  return undefined;
-}
 
 /** Returns the result of `read`, and converts its SettingsError into a Failure. */
 export function asUsageError<T>(read: () => T): T {
@@ -48,7 +27,8 @@ export function findSettingsFile(flag: string | undefined): string | undefined {
 export const isSameFile = async (ours: string, servers: string): Promise<boolean> =>
   servers !== '' && (await realpath(ours)) === (await realpath(servers).catch(() => servers));
 
-function isOwnFile(path: string): boolean {
+/** Whether the file belongs to this user or to root. */
+export function isOwnFile(path: string): boolean {
   try {
     return [0, process.getuid?.()].includes(lstatSync(path).uid);
   } catch {

@@ -54,7 +54,6 @@ export const sealRows: readonly SettingRow[] = [
     default: '',
     defaultText: 'none',
     parse: optionalPath,
-    reloads: true,
     needsApproval: false,
     isShared: false,
   }),

@@ -35,6 +35,7 @@ const answers = [
   ...'--law DE --provider nobody --public-url https://keys.test:4566 --tls-cert tls.pem --tls-key tls.pem'.split(
     ' ',
   ),
+  ...['--listen', '127.0.0.1:0', '--admin-listen', '127.0.0.1:0'],
   ...['--store', postgres.url.replace(`:${POSTGRES_PASSWORD}`, '')],
   ...['--store-password-file', 'password', '--store-size', '100GiB'],
   ...['objects', 'backup'].flatMap((name) => {

@@ -1,6 +1,7 @@
 /** `lockholm init` up to its first write, and the checks of `doctor`. test/docs/production.system.test.ts has a whole run. */
 import '../support/separate-disks.ts';
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import {
   copyFileSync,
   existsSync,
@@ -12,6 +13,7 @@ import {
   rmSync,
   writeFileSync,
 } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
@@ -24,7 +26,7 @@ import { runChecks } from '../../src/cli/doctor.ts';
 import { completeAnswers, readAnswers } from '../../src/cli/init/answers.ts';
 import { filesBeside } from '../../src/cli/init/layout.ts';
 import { planServer } from '../../src/cli/init/plan.ts';
-import { unitText } from '../../src/cli/init/service.ts';
+import { commandsForNewFolders, unitText } from '../../src/cli/init/service.ts';
 import { registerInit } from '../../src/cli/init.ts';
 import { addServerOptions, resolveDataFolders } from '../../src/cli/program.ts';
 import { registerSet } from '../../src/cli/set.ts';
@@ -58,7 +60,11 @@ const planOf = async (flags: Record<string, string>) =>
   );
 
 for (const [flags, code, message] of [
-  ['--dry-run', 0, /anonymous-requests.*NOT FIT.*--seal, --backup, --recovery-folder/s],
+  [
+    '--dry-run --listen 127.0.0.1:0 --admin-listen 127.0.0.1:0',
+    0,
+    /anonymous-requests.*NOT FIT.*--seal, --backup, --recovery-folder/s,
+  ],
   ['--law Germny', 2, /--law is not valid.*Germany/],
   ['--provider Acme', 2, /no terminal.*--provider-law/s],
   ['--legal-orders maybe', 2, /yes, no/],
@@ -86,6 +92,24 @@ for (const [flags, code, message] of [
     assert.doesNotMatch(run.stderr, /precious/);
     assert.deepEqual([run.code, readdirSync(cwd, { recursive: true })], [code, before]);
   });
+
+test('a port that is in use is refused', async () => {
+  await using other = createServer().listen(0, '127.0.0.1');
+  await once(other, 'listening');
+  const { port } = other.address() as AddressInfo;
+  const line = `init --dry-run --folder new --law DE --provider nobody --public-url https://127.0.0.1:${port}`;
+  const { stderr } = await inThisProcess(registerInit, line.split(' '), { cwd, env });
+  assert.match(stderr, /already in use.*change --listen/);
+});
+
+test('a system service is told how to write to a new folder', async () => {
+  const { settings } = await planOf({ backup: '/backup-old' });
+  const layout = { ...filesBeside('/etc/lockholm.yaml'), unit: at('unit') };
+  writeFileSync(layout.unit, unitText({ layout, settings }));
+  assert.deepEqual(commandsForNewFolders({ layout, settings }), []);
+  const commands = commandsForNewFolders({ layout, settings: { ...settings, backup: '/backup' } });
+  assert.match(commands.join(), /^chown -R lockholm: \/backup .*ReadWritePaths/);
+});
 
 test('a terminal gets questions, and a wrong answer is asked for again', async () => {
   const [input, output] = [Object.assign(new PassThrough(), { isTTY: true }), new PassThrough()];
@@ -124,10 +148,12 @@ test('a file that appears meanwhile is not replaced', async () => {
   assert.equal(readFileSync(at('used/seal'), 'utf8'), 'precious');
 });
 
-test('commands find the installed settings, but not for a start or another data folder', async () => {
+test('commands find the installed settings, but not for a start, another data folder or another program', async () => {
   const file = at('.config/lockholm/lockholm.yaml');
   mkdirSync(at('.config/lockholm'), { recursive: true });
   writeFileSync(file, '');
+  const { unit } = filesBeside(file);
+  writeFileSync(unit, unitText(await planOf({})));
   const register = (program: Command) => {
     for (const name of ['serve', 'status'])
       addServerOptions(program.command(name)).action(({ config }) => console.log(config ?? ''));
@@ -137,6 +163,8 @@ test('commands find the installed settings, but not for a start or another data 
   for (const line of ['status', 'status --data /installed', 'status --data /other', 'serve'])
     found.push((await inThisProcess(register, line.split(' '), { cwd, env })).stdout.trim());
   assert.deepEqual(found, [file, file, '', '']);
+  writeFileSync(unit, 'ExecStart=/bin/sh serve');
+  assert.equal((await inThisProcess(register, ['status'], { cwd, env })).stdout, '\n');
 });
 
 test('admin set writes no invalid settings', async () => {

@@ -4,7 +4,7 @@
  * cluster-running.system.test.ts has the key that was wrapped for an outsider.
  */
 import assert from 'node:assert/strict';
-import { copyFile, mkdir } from 'node:fs/promises';
+import { copyFile, mkdir, rename, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { callOperator } from '../../src/cli/operator-client.ts';
@@ -96,6 +96,34 @@ test('a seal that was copied out of the data folder is still there for a thief',
   await copyFile(path, join(data, 'seal'));
   const { level: now, steps } = await thief();
   assert.deepEqual([now, steps[0]], ['for-ever', 'Remove the file seal from the data folder.']);
+});
+
+test('a thief gets what is left in the recovery folder, or may be', async () => {
+  const [data, recovery] = [join(folder.path, 'one-disk'), join(folder.path, 'recovery')];
+  for (const each of [data, recovery]) await mkdir(each);
+  const path = join(recovery, 'seal');
+  createSealFile(path);
+  const seal = new ServerSeal(path, () => ({ data, sealCommand: null, sealPkcs11: null }));
+  const describe: CallSeal = async (call) => ({ ...(await seal.call(call)), Path: '/dev/null' });
+  const thief = async (place: string) => {
+    const { host: _, ...machine } = await machineOf(
+      { data, seal: describe, endpoint: () => '' },
+      '0.0.0.0',
+      place,
+    );
+    return reporterOf(kms, { machine }).ask('thief', key);
+  };
+  const away = await thief(join(recovery, 'away'));
+  assert.equal(away.level, 'no');
+  assert.equal((await thief('/dev')).level, away.level);
+  assert.equal((await thief(recovery)).level, 'for-ever');
+  // Not even root can look into this one.
+  await symlink('closed', join(recovery, 'closed'));
+  assert.equal((await thief(join(recovery, 'closed'))).level, 'for-ever');
+  await rename(path, join(recovery, 'credentials'));
+  const { level: now, steps } = await thief(recovery);
+  assert.equal(now, 'only-through');
+  assert.match(steps.join(), /^Move the recovery folder/);
 });
 
 test('the step that moves the seal also removes its copy', async () => {

@@ -1,7 +1,11 @@
 /** Where `lockholm init` puts its files. */
+import { accessSync, constants, existsSync, readFileSync, realpathSync } from 'node:fs';
 import { homedir } from 'node:os';
-import { dirname, join } from 'node:path';
-import { DEFAULT_FILE, SYSTEM_FILE } from '../settings-file.ts';
+import { dirname, join, resolve } from 'node:path';
+import { programFolder } from '../../core/program-file.ts';
+import { DEFAULT_FILE, isOwnFile, SYSTEM_FILE } from '../settings-file.ts';
+
+export const LAUNCHER = join(programFolder, '..', 'bin', 'lockholm');
 
 /** Returns the paths of the files that go with a settings file. None of them is secret. */
 export function filesBeside(settings: string) {
@@ -35,3 +39,32 @@ export const defaultPlaces = ({ isSystem, folder }: Layout) => ({
   backup: isSystem ? '/var/lib/lockholm-backup' : join(folder, 'backup'),
   recovery: isSystem ? '/root/lockholm-recovery' : join(folder, 'recovery'),
 });
+
+/** The link to the settings that `lockholm init` wrote for this user. XDG Base Directory Specification, "XDG_CONFIG_HOME". */
+export const userSettingsLink = (): string =>
+  resolve(process.env.XDG_CONFIG_HOME || join(homedir(), '.config'), 'lockholm', DEFAULT_FILE);
+
+/**
+ * Returns the settings that `lockholm init` wrote, if this user can read them and ./data is not another server's. Only
+ * the program of their service finds them: a clone, or a project's copy, must not reach real data by accident.
+ */
+export function findInstalledFile(): string | undefined {
+  if (existsSync(join('data', 'VERSION'))) return undefined;
+  const hasHome = process.env.XDG_CONFIG_HOME || process.env.HOME;
+  for (const place of [...(hasHome ? [userSettingsLink()] : []), SYSTEM_FILE]) {
+    try {
+      const path = realpathSync(place);
+      accessSync(path, constants.R_OK);
+      const { unit } = filesBeside(place === SYSTEM_FILE ? place : path);
+      if (isOwnFile(path) && programOf(unit) === realpathSync(LAUNCHER)) return path;
+    } catch {
+      // A file is missing, or not for this user.
+    }
+  }
+  return undefined;
+}
+
+function programOf(unit: string): string {
+  const [, quoted, plain = ''] = /^ExecStart=(?:(".*?") |(\S+))/m.exec(readFileSync(unit, 'utf8')) ?? [];
+  return realpathSync(quoted === undefined ? plain : JSON.parse(quoted.replaceAll('%%', '%')));
+}

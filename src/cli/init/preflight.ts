@@ -1,10 +1,13 @@
 /** Refuses a plan that would fail halfway, or replace anything, before the first file is written. */
 import { spawnSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
+import { once } from 'node:events';
 import { accessSync, constants, existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { createServer } from 'node:net';
 import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { parse } from 'yaml';
+import { messageOf } from '../../core/errors.ts';
 import { isFor } from '../../operator/tls/remote-endpoint.ts';
 import { checkServerFiles } from '../../operator/tls/tls.ts';
 import { BucketClient } from '../../platform/bucket/client.ts';
@@ -18,9 +21,9 @@ import { findDataBeside } from '../doctor/data.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { quoteForShell } from '../output.ts';
 import { asUsageError } from '../settings-file.ts';
-import type { Layout } from './layout.ts';
+import { LAUNCHER, type Layout } from './layout.ts';
 import type { Plan, Site } from './plan.ts';
-import { ADD_USER, findServiceUser, LAUNCHER, writtenFolders } from './service.ts';
+import { ADD_USER, findServiceUser, writtenFolders } from './service.ts';
 
 const refusal = (text: string): Failure => new Failure(`${text}\nNothing was changed.`, EXIT_USAGE);
 
@@ -56,6 +59,7 @@ export async function checkPlan(plan: Plan, isDryRun: boolean): Promise<void> {
   if (isNew) requireUnused(plan);
   checkSite(plan);
   checkCertificate(plan);
+  await requireFreePorts(plan);
   if (settings.store !== null && !existsSync(settings.seal))
     await requireNewDatabase(settings.store, settings);
   const objects = settings.objects && (await import('../../services/s3/index.ts')).contentBucketOf(settings);
@@ -77,7 +81,10 @@ function checkPlaces({ layout, settings, recovery }: Plan): void {
   }
   if (isInMemory(seal) && isInMemory(recovery))
     throw refusal('A reboot would erase both the seal and its copy. Give --recovery-folder on a disk.');
-  // The custody report sees the seal's disk but not the copy's, and would understate what a thief gets.
+  // The service has temporary folders of its own, so its custody report would take the copy to be away.
+  if (layout.isSystem && ['/tmp', '/var/tmp'].some((folder) => isWithin(recovery, folder)))
+    throw refusal(`${recovery} is temporary. Give --recovery-folder on a removable disk.`);
+  // Such a copy undoes the seal's own disk, and usually means that the removable one is not mounted.
   for (const one of [{ ...settings, backup: null }, settings]) {
     const folder = findDataBeside(recovery, one);
     if (folder !== undefined && findDataBeside(seal, one) === undefined)
@@ -142,6 +149,28 @@ export function checkSite(site: Site): void {
       `The user lockholm cannot use ${denied}. Check the folders above it, and run:\n  ${user ? '' : `${ADD_USER} && `}` +
         `chgrp lockholm ${quoteForShell(denied)} && chmod g+rX ${quoteForShell(denied)}`,
     );
+}
+
+/** Rejects with Failure unless the server could listen on each address in its settings. */
+export async function requireFreePorts({ settings }: Site): Promise<void> {
+  // All stay open until the end, so that two settings with one port fail too.
+  await using listeners = new AsyncDisposableStack();
+  for (const [flag, address] of Object.entries({
+    listen: settings.listen,
+    'admin-listen': settings.adminListen,
+    'console-listen': settings.consoleListen,
+    'volume-listen': settings.volumeHost === null ? settings.volumeListen : null,
+    'xks-listen': settings.xksListen,
+  })) {
+    if (address === null || address === 'off') continue;
+    const listener = createServer((socket) => socket.destroy()).listen(address.port, address.host);
+    await once(listener, 'listening').catch((error: unknown) => {
+      throw refusal(
+        `The server could not start (${messageOf(error)}). Free that address, or change --${flag}.`,
+      );
+    });
+    listeners.use(listener);
+  }
 }
 
 function checkCertificate({ settings, url }: Plan): void {

@@ -1,6 +1,6 @@
 /** The service of a new server: its user, its folders, its unit and its monitoring. */
 import { spawnSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { stringify } from 'yaml';
 import { programFolder } from '../../core/program-file.ts';
@@ -8,10 +8,11 @@ import { addressText } from '../../hsm/client/address.ts';
 import { isBucketUrl } from '../../platform/bucket/settings.ts';
 import type { Settings } from '../../settings/settings.ts';
 import { Failure } from '../failure.ts';
+import { quoteForShell } from '../output.ts';
+import { LAUNCHER } from './layout.ts';
 import type { Site } from './plan.ts';
 
 const packaging = join(programFolder, '..', 'packaging');
-export const LAUNCHER = join(programFolder, '..', 'bin', 'lockholm');
 export const ADD_USER =
   'useradd --system --user-group --home-dir /var/lib/lockholm --shell /usr/sbin/nologin lockholm';
 
@@ -57,6 +58,8 @@ export function unitText({ layout, settings }: Site): string {
     // `systemctl start` returns when the next command can work. A sealed server must keep running, so a timeout is ignored.
     ExecStart: `${run('serve')}\nExecStartPost=-${run(`admin wait --data ${quoteArgument(settings.data)}`)}`,
     ExecReload: run('admin reload'),
+    // A disk or a database may be late after a reboot. Without a pause, systemd gives up after five attempts.
+    Restart: 'on-failure\nRestartSec=5',
     TimeoutStopSec: String(settings.drainTimeout + settings.backupStopTimeout + 20),
     ReadWritePaths: writtenFolders(settings)
       .map((path) => quote(`-${path}`))
@@ -73,6 +76,20 @@ export function unitText({ layout, settings }: Site): string {
       return name in values ? `${name}=${values[name]}\n` : `${line}\n`;
     })
     .join('');
+}
+
+/** Returns the commands that let a system service write to those of its folders that its unit does not name. */
+export function commandsForNewFolders({ layout, settings }: Site): readonly string[] {
+  if (!layout.isSystem || !existsSync(layout.unit)) return [];
+  const unit = readFileSync(layout.unit, 'utf8').replaceAll('\n', ' ');
+  return writtenFolders(settings).flatMap((folder) => {
+    const entry = quote(`-${folder}`);
+    if (unit.includes(`${entry} `)) return [];
+    return [
+      `chown -R lockholm: ${quoteForShell(folder)}  # only if nothing else is in it`,
+      `printf '[Service]\\nReadWritePaths=%s\\n' ${quoteForShell(entry)} >> ${layout.unit} && systemctl daemon-reload`,
+    ];
+  });
 }
 
 /** Returns a configuration of Prometheus that scrapes this machine's nodes, with Lockholm's alerts. */

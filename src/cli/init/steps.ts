@@ -3,7 +3,7 @@
  * whatever else exists belongs to the same plan. The unit is the last, so no service starts a half-made server.
  */
 import { existsSync } from 'node:fs';
-import { constants, mkdir, open, readFile, rm, symlink } from 'node:fs/promises';
+import { chmod, constants, mkdir, open, readFile, rm, stat, symlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { stringify } from 'yaml';
 import { IDENTITY_FILE } from '../../backup/repository/repository.ts';
@@ -17,8 +17,8 @@ import { formatFile } from '../custodians/files.ts';
 import { draftRequest } from '../custodians/request.ts';
 import { Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
-import { userSettingsLink } from '../settings-file.ts';
 import { runAsService, whileServing } from './first-start.ts';
+import { userSettingsLink } from './layout.ts';
 import type { Plan, Site } from './plan.ts';
 import { namesIn } from './preflight.ts';
 import { addServiceUser, findServiceUser, prometheusText, unitText, writtenFolders } from './service.ts';
@@ -97,9 +97,17 @@ async function makePrivate(path: string, mode: number, user?: { uid: number; gid
 }
 
 async function writeSettings(plan: Plan): Promise<void> {
+  await prepareRecoveryFolder(plan);
   if (!existsSync(plan.layout.settings)) await ensureFile(plan.layout.settings, plan.settingsText, PRIVATE);
   await prepareFolders(plan);
-  await mkdir(plan.recovery, { recursive: true, mode: 0o700 });
+}
+
+/** FAT, which most removable disks have, ignores or refuses modes, and by default lets every user read. */
+async function prepareRecoveryFolder({ recovery }: Plan): Promise<void> {
+  await mkdir(recovery, { recursive: true, mode: 0o755 });
+  await chmod(recovery, 0o700).catch(() => undefined);
+  if (((await stat(recovery)).mode & 0o077) !== 0)
+    throw new Failure(`Other users could read ${recovery}. Mount its disk with -o umask=077.`);
 }
 
 /** Gives the service its folders, and lets it read its settings but not change them. */

@@ -7,8 +7,8 @@ import { shareDisk } from '../../platform/files/disks.ts';
 import { REQUEST_DAYS } from '../../platform/service/custodians/actions.ts';
 import { findDataBeside } from '../doctor/data.ts';
 import { print, printTable, quoteForShell } from '../output.ts';
-import { findInstalledFile, findSettingsFile } from '../settings-file.ts';
-import type { Layout } from './layout.ts';
+import { findSettingsFile } from '../settings-file.ts';
+import { findInstalledFile, type Layout } from './layout.ts';
 import type { Plan } from './plan.ts';
 
 /** Warns of places that are on one disk, but should be apart. */

@@ -4,7 +4,14 @@ import { quoteForShell } from '../../core/printable.ts';
 import type { Cuts, Permit } from '../collect/access-path.ts';
 import type { Collected } from '../collect/collector.ts';
 import type { KeyHistory } from '../collect/key-history.ts';
-import { COMMAND, credentialName, REPLACED_DATA, SECRETS_FOLDER, SESSION_KEY } from '../collect/names.ts';
+import {
+  COMMAND,
+  credentialName,
+  moveRecoveryFile,
+  REPLACED_DATA,
+  SECRETS_FOLDER,
+  SESSION_KEY,
+} from '../collect/names.ts';
 import type { Credentials, Machine } from '../collect/sources.ts';
 import { CLEAR, type Fact, factsOfKind } from '../facts.ts';
 import { trackedSecrets } from '../inventory.ts';
@@ -93,7 +100,7 @@ export function remediesInPlace(situation: Situation): readonly Remedy[] {
     const isExposure = (fact: Fact) => fact.fact === 'ever' && fact.material === secret;
     return facts.some(isExposure) ? [{ what, steps, changeFacts: without(isExposure) }] : [];
   };
-  const byOperator = [moveCredentials, keepSealOffDisk(situation.machine)];
+  const byOperator = [moveCredentials(situation), keepSealOffDisk(situation.machine)];
   return [
     ...removeCopies(situation),
     ...(situation.isForTenant ? byOperator.map(leaveToOperator) : byOperator),
@@ -117,13 +124,16 @@ const leaveToOperator = (remedy: Remedy): Remedy => ({
   ),
 });
 
-const moveCredentials: Remedy = {
+const moveCredentials = ({ machine }: Situation): Remedy => ({
   what: 'move the credentials file off the disk',
-  steps: ['mv DATA_FOLDER/credentials REMOVABLE_DISK/'],
+  steps: [
+    ...(machine.accessKeysInFolder.length > 0 ? ['mv DATA_FOLDER/credentials REMOVABLE_DISK/'] : []),
+    ...(machine.hasRecoveryKeyOnDisk ? [moveRecoveryFile('credentials')] : []),
+  ],
   changeFacts: without(
     (fact) => fact.fact === 'stored' && fact.under === CLEAR && fact.secret.startsWith(credentialName('')),
   ),
-};
+});
 
 function moveSavedSecrets({ collected: { holdings } }: Situation): readonly Remedy[] {
   const saved = holdings

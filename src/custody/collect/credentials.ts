@@ -1,4 +1,5 @@
 /** Facts about an account's credentials: who has them, and where they are stored. */
+import { FIRST_ACCOUNT } from '../../core/ids.ts';
 import { accessKeyTable } from '../../platform/auth/access-keys.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
@@ -79,9 +80,14 @@ function placesOf(
 ): readonly Fact[] {
   const secret = credentialName(id);
   const inFolder = credentials.some(({ accessKeyId }) => machine.accessKeysInFolder.includes(accessKeyId));
+  const inRecovery =
+    machine.hasRecoveryKeyOnDisk && credentials.some(({ account }) => account === FIRST_ACCOUNT);
   const inFile: FactWithoutBasis = { fact: 'stored', secret, place: DATA_FOLDER, under: CLEAR };
   return [
     ...(inFolder ? withBasis(recorded('store', 'the file credentials'), inFile) : []),
+    ...(inRecovery
+      ? withBasis(assumed('the recovery folder is not known to be off the data’s disk'), inFile)
+      : []),
     ...people
       .of('staff')
       .flatMap((party) =>

@@ -99,3 +99,7 @@ export interface Names {
   readonly places: readonly string[];
   readonly secrets: readonly string[];
 }
+
+/** The step that takes a file of `lockholm init` off the data's disk. */
+export const moveRecoveryFile = (name: string): string =>
+  `Move the recovery folder’s file ${name} to a removable disk below /mnt, and restart the server with that place as recovery-folder.`;

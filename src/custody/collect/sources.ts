@@ -40,6 +40,8 @@ export interface Machine {
   };
   /** Ids of the access keys whose secrets are in the data folder's credentials file. */
   readonly accessKeysInFolder: readonly string[];
+  /** Whether the recovery folder, with the first account's root access key, may be on the data's disk. */
+  readonly hasRecoveryKeyOnDisk?: boolean;
   /** Where the secrets of the present settings are. */
   readonly settingSecrets?: Readonly<Partial<Record<FileSecret, 'data disk' | 'other disk'>>>;
   /** Every name under which nodes have reached `lockholm volume host`. */

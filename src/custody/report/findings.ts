@@ -110,7 +110,7 @@ const checks: readonly Check[] = [
       when(
         onDataDisk(subject.facts).includes(credentialName(subject.account)) &&
           readers(subject).includes(THIEF),
-        'the file credentials in the data folder gives access to',
+        'the file credentials on the data’s disk gives access to',
       ),
   },
   {

@@ -8,12 +8,14 @@ import { type BackupRecord, listBackups } from '../../backup/record.ts';
 import { RESTORE_ROW, restoreTable } from '../../backup/restore/suspension.ts';
 import { isLoopback } from '../../core/loopback.ts';
 import { processUser } from '../../core/process-user.ts';
-import { REPLACED_DATA } from '../../custody/collect/names.ts';
+import { moveRecoveryFile, REPLACED_DATA } from '../../custody/collect/names.ts';
 import type { KnownBackup, Machine } from '../../custody/collect/sources.ts';
 import { listAccounts } from '../../platform/auth/accounts.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { replacedPath } from '../../platform/files/data-files.ts';
+import { shareDisk } from '../../platform/files/disks.ts';
+import { listIfExists } from '../../platform/files/missing-files.ts';
 import {
   hasKeyInClear,
   hasKeyInClearIn,
@@ -28,35 +30,57 @@ import type { ServerFacts } from '../parts.ts';
 export async function machineOf(
   { data, seal, endpoint }: Pick<ServerFacts, 'data' | 'seal' | 'endpoint'>,
   listenHost: string,
+  recoveryFolder: string | null = null,
 ): Promise<Machine> {
   const [state, names] = await Promise.all([seal({ call: 'describe' }), readdir(data)]);
   const files = names.filter((name) => name.startsWith('credentials'));
   const accessKeys = await Promise.all(files.map((name) => accessKeysIn(join(data, name))));
+  const left = recoveryFolder === null ? [] : await namesOnDataDisk(recoveryFolder, data);
+  const isLeft = (start: string) => left.some((name) => name.startsWith(start));
   return {
     host: hostname(),
     user: processUser(),
     endpoint: endpoint(),
     listensBeyondHost: !isLoopback(listenHost),
-    seal: await weakestSlot(state, data),
+    seal: await weakestSlot(isLeft('seal') ? withRecoveryCopy(state) : state, data),
     accessKeysInFolder: accessKeys.flat(),
+    ...(isLeft('credentials') && { hasRecoveryKeyOnDisk: true }),
   };
+}
+
+/** Lists the recovery folder, unless it is away or on another disk. If only root can look, it has what `init` put there. */
+async function namesOnDataDisk(folder: string, data: string): Promise<readonly string[]> {
+  if ((await isOnDiskOf(data, folder)) === false) return [];
+  return listIfExists(folder).catch(() => ['seal', 'credentials']);
+}
+
+/** This stands for the path of that copy, which the server may be unable to reach. */
+const RECOVERY_COPY = '';
+
+/** The copy's age is unknown, so it counts as having every slot that the seal has had. */
+function withRecoveryCopy(state: SealState): SealState {
+  const { Slots, RemovedSlots, Generation, Copies = [] } = state;
+  const all = [...Slots.map((slot) => ({ ...slot, Generation })), ...RemovedSlots];
+  return { ...state, Copies: [...Copies, { Path: RECOVERY_COPY, Slots: all }] };
 }
 
 /** A program or a PIN may be anywhere, so its slot counts as a file slot unless it is declared off the disk. */
 async function weakestSlot(state: SealState, data: string): Promise<Machine['seal']> {
   const { Path: path, Slots, RemovedSlots, Rotated } = state;
-  const disks = await Promise.all([path, ...otherSeals(state).map(({ Path }) => Path)].map(diskOf));
-  const sealDisk = disks.find((disk) => disk !== undefined);
+  const onDisk = await Promise.all(
+    [state, ...otherSeals(state)].map(({ Path }) => Path === RECOVERY_COPY || isOnDiskOf(data, Path)),
+  );
+  const isFound = onDisk.some((each) => each !== undefined);
   // If the seal was removed after the start, its disk is unknown, so assume that it is the data disk.
-  const isOnDataDisk = sealDisk === undefined || disks.includes(await diskOf(data));
+  const isOnDataDisk = !isFound || onDisk.includes(true);
   const programs = openingSlots(state).filter(({ Kind }) => Kind === 'command' || Kind === 'pkcs11');
   const isInClear = hasKeyInClear(state);
   const needsQuorum = !isInClear && programs.length === 0;
-  const steps = leftoverSteps(state, disks[0] !== undefined && disks[0] !== (await diskOf(data)));
+  const steps = leftoverSteps(state, onDisk[0] === false);
   const holders = [...Slots, ...RemovedSlots].filter(({ Kind }) => Kind !== 'file').map(({ Id }) => Id);
   return {
     path,
-    isThere: sealDisk !== undefined && !needsQuorum,
+    isThere: isFound && !needsQuorum,
     inDataFolder: hasKeyInClearIn(data, state),
     onDataDisk: isOnDataDisk && (isInClear || programs.some(({ OffDisk }) => !OffDisk)),
     ...(steps.length > 0 && { leftoverSteps: steps }),
@@ -70,8 +94,10 @@ async function weakestSlot(state: SealState, data: string): Promise<Machine['sea
 /** Returns the steps that remove what a copy of the disk opens, if that is none of the present slots. */
 function leftoverSteps({ Copies = [], ...state }: SealState, isOnOtherDisk: boolean): readonly string[] {
   const isOnDisk = ({ Kind, OffDisk }: { Kind: string; OffDisk: boolean }) => Kind !== 'quorum' && !OffDisk;
-  const copies = Copies.filter(({ Slots }) => Slots.some(isOnDisk)).map(
-    ({ Path }) => `Remove the file ${basename(Path)} from the data folder.`,
+  const copies = Copies.filter(({ Slots }) => Slots.some(isOnDisk)).map(({ Path }) =>
+    Path === RECOVERY_COPY
+      ? moveRecoveryFile('seal')
+      : `Remove the file ${basename(Path)} from the data folder.`,
   );
   const move = 'Move the seal to another disk, and restart the server with --seal and its path.';
   if (state.Slots.some(isOnDisk)) return isOnOtherDisk || copies.length === 0 ? copies : [move, ...copies];
@@ -83,12 +109,11 @@ function leftoverSteps({ Copies = [], ...state }: SealState, isOnOtherDisk: bool
   ];
 }
 
-/** Returns the device number of a path, or undefined if the path cannot be accessed. */
-export const diskOf = (path: string): Promise<number | undefined> =>
-  stat(path).then(
-    ({ dev }) => dev,
-    () => undefined,
-  );
+/** Whether the thief of the data's disk gets `path`, as on another partition. Undefined if it cannot be accessed. */
+export const isOnDiskOf = (data: string, path: string): Promise<boolean | undefined> =>
+  Promise.all([stat(data), stat(path)])
+    .then(([one, other]) => one.dev === other.dev || shareDisk(data, path))
+    .catch(() => undefined);
 
 /** Returns the access key ids of all profiles in a credentials file. */
 async function accessKeysIn(path: string): Promise<readonly string[]> {
@@ -127,10 +152,8 @@ async function listCopies(rows: Rows, data: string): Promise<readonly BackupReco
 
 /** Returns every backup that holds or held anything, including deleted ones, with its current location. */
 export async function knownBackups(rows: Rows, data: string): Promise<readonly KnownBackup[]> {
-  const [dataDisk, all] = await Promise.all([diskOf(data), listCopies(rows, data)]);
-  return Promise.all(
-    all.flatMap((value) => (value.holds === undefined ? [] : [toKnownBackup(value, dataDisk)])),
-  );
+  const all = await listCopies(rows, data);
+  return Promise.all(all.flatMap((value) => (value.holds === undefined ? [] : [toKnownBackup(value, data)])));
 }
 
 /** Returns the ids of the HSM backups that are contained in an existing server backup. */
@@ -149,11 +172,11 @@ export async function copiedHsmBackups(rows: Rows, data: string): Promise<Readon
   return copied;
 }
 
-async function toKnownBackup(record: BackupRecord, dataDisk: number | undefined): Promise<KnownBackup> {
+async function toKnownBackup(record: BackupRecord, data: string): Promise<KnownBackup> {
   const { id, path, created, completed, holds, deleted } = record;
   // A repository may be on a mount that hangs, so its place comes from the record.
-  const recordedDisk = record.onDataDisk === false ? -1 : dataDisk;
-  const disk = record.kind === 'repository' && deleted === undefined ? recordedDisk : await diskOf(path);
+  const isRecorded = record.kind === 'repository' && deleted === undefined;
+  const onDisk = isRecorded ? record.onDataDisk !== false : await isOnDiskOf(data, path);
   return {
     id,
     path,
@@ -167,9 +190,9 @@ async function toKnownBackup(record: BackupRecord, dataDisk: number | undefined)
     where:
       record.provider !== undefined
         ? 'bucket'
-        : disk === undefined
+        : onDisk === undefined
           ? 'moved'
-          : disk === dataDisk
+          : onDisk
             ? 'data disk'
             : 'other disk',
   };

@@ -4,7 +4,7 @@ import type { FileSecret, Machine } from '../../custody/collect/sources.ts';
 import type { Settings } from '../../settings/values.ts';
 import { readInit } from '../init/file.ts';
 import { itemsOf, sections } from '../init/schema.ts';
-import { diskOf } from './machine.ts';
+import { isOnDiskOf } from './machine.ts';
 
 /** The settings that could name a file: those with free text, or with a list of records. */
 type OpenSetting = {
@@ -35,6 +35,7 @@ const settingFiles = {
   data: 'collected',
   backup: 'collected',
   loneSnapshots: 'collected',
+  recoveryFolder: 'collected',
   seal: 'collected',
   sealCommand: 'collected',
   sealPkcs11: 'collected',
@@ -67,9 +68,6 @@ const settingFiles = {
   objectsEndpoint: 'no file',
   objectsRegion: 'no file',
   publicUrl: 'no file',
-  recoveryFolder: {
-    harmless: 'It belongs on a removable disk. The server cannot see it, so `init` and `doctor` check that.',
-  },
   s3Domain: 'no file',
   // The files that this URL names, and a password in it, count as `database-password` on the data disk.
   store: 'no file',
@@ -109,13 +107,11 @@ function hasSecrets(init: string): boolean {
 
 /** A secret counts as on the data disk unless every file with it is known to be on another. */
 export async function settingSecrets(settings: Settings): Promise<NonNullable<Machine['settingSecrets']>> {
-  const dataDisk = await diskOf(settings.data);
   const found: Partial<Record<FileSecret, 'data disk' | 'other disk'>> = {};
   for (const name of Object.keys(isUsed) as SecretSetting[]) {
     if (!isUsed[name](settings)) continue;
     const [secret, path] = [settingFiles[name], settings[name]];
-    const disk = path === null ? undefined : await diskOf(path);
-    const isElsewhere = disk !== undefined && disk !== dataDisk;
+    const isElsewhere = path !== null && (await isOnDiskOf(settings.data, path)) === false;
     found[secret] = isElsewhere && found[secret] !== 'data disk' ? 'other disk' : 'data disk';
   }
   return found;

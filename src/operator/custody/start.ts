@@ -67,7 +67,12 @@ async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<Fron
   const now = () => clock.now();
   const machine = async () => ({
     volumeMachines: await volumeMachines(rows),
-    ...(await withNodes(await machineOf(server, listen.host), rows, domain.inForce.sealGeneration, isNode)),
+    ...(await withNodes(
+      await machineOf(server, listen.host, settings.recoveryFolder),
+      rows,
+      domain.inForce.sealGeneration,
+      isNode,
+    )),
   });
   const clusters: FrontSources['clusters'] = {
     rows,

@@ -1,6 +1,6 @@
 /** `lockholm backup drill`: restores the newest point, and starts a server on it that only reads (docs/decisions/drill.md). */
 
-import { statfsSync, statSync } from 'node:fs';
+import { lstatSync, statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type DrillCounts, recordDrill } from '../../backup/drill-record.ts';
 import { bucketRepository } from '../../backup/repository/bucket.ts';
@@ -64,7 +64,9 @@ export async function runDrill(settings: Settings, options: DrillOptions): Promi
 
 /** Root can read the seal's copy, which the server's user cannot. The rest of the drill runs as that user. */
 function becomeOwner(data: string, seal: ServerSeal): void {
-  const owner = statSync(data, { throwIfNoEntry: false });
+  // That user could replace its folder with a link to one of root's, so only root's own link is followed.
+  const named = lstatSync(data, { throwIfNoEntry: false });
+  const owner = named?.uid === 0 ? statSync(data) : named;
   if (process.getuid?.() !== 0 || owner === undefined || owner.uid === 0) return;
   seal.holdKeys();
   process.chdir('/');

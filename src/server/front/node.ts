@@ -17,7 +17,7 @@ export async function joinNodes(front: OpenFront) {
   if (postgres === undefined) return undefined;
   const { data, listen, tlsCert } = settings;
   const recordHost = async (): Promise<void> => {
-    const machine = await machineOf({ data, seal, endpoint: () => '' }, listen.host);
+    const machine = await machineOf({ data, seal, endpoint: () => '' }, listen.host, settings.recoveryFolder);
     await recordNodeHost(rows, machine, domain.inForce.sealGeneration, clock.now());
   };
   await recordHost();
