@@ -74,6 +74,12 @@ export const consoleRows: readonly SettingRow[] = [
   }),
 ];
 
+/** Returns the host of the API's listener or the console's, whichever reaches further. Both carry objects and secrets. */
+export const widestHost = ({ listen, consoleListen }: Pick<Settings, 'listen' | 'consoleListen'>): string =>
+  isLoopback(listen.host) && consoleListen !== null && consoleListen !== 'off'
+    ? consoleListen.host
+    : listen.host;
+
 /** Returns what is wrong with the combination of the console's settings. */
 export function consoleProblems(settings: Settings): readonly string[] {
   const { consoleListen: address, consoleOidcIssuer: issuer } = settings;

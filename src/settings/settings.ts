@@ -5,7 +5,7 @@
 
 import { isLoopback } from '../core/loopback.ts';
 import { backupSettingProblems } from './backup.ts';
-import { consoleProblems } from './console.ts';
+import { consoleProblems, widestHost } from './console.ts';
 import { hsmHostProblems } from './hsm-hosts.ts';
 import { objectProblems } from './objects.ts';
 import { NotAllowed, SettingsError } from './problems.ts';
@@ -78,12 +78,11 @@ export function loadSettings(sources: SettingSources): Settings {
 }
 
 /** Restricts `--dev` to loopback unless `--dev-open` is set, because any client can read and destroy the data. */
-function refuseOpenDev({ dev, devOpen, listen, consoleListen }: Settings): void {
-  const addresses = consoleListen === null || consoleListen === 'off' ? [listen] : [listen, consoleListen];
-  const open = addresses.find(({ host }) => !isLoopback(host));
-  if (!dev || devOpen || open === undefined) return;
+function refuseOpenDev(settings: Settings): void {
+  const host = widestHost(settings);
+  if (!settings.dev || settings.devOpen || isLoopback(host)) return;
   throw new SettingsError([
-    `dev: with --dev everybody who can connect is the administrator, and other machines may reach ${open.host}: ` +
+    `dev: with --dev everybody who can connect is the administrator, and other machines may reach ${host}: ` +
       'listen on 127.0.0.1, or allow it with --dev-open, as for a container',
   ]);
 }

@@ -67,7 +67,7 @@ test('the wizard creates a key that its user can use and its administrator can m
   const command = await commandIn(page);
   await button(page, 'Create key').click();
   await page.getByRole('heading', { name: 'payroll' }).waitFor();
-  await sees(page, 'KeyAdministrators');
+  await sees(page.getByRole('table', { name: 'Key administrators' }), 'user/ada');
   await sees(page, HOSTILE);
   assert.equal(await page.locator('main img, main b').count(), 0);
   await checkPage(page, 'key');
@@ -153,6 +153,26 @@ test("the policy editor shows the server's errors, keeps its text, and notices a
   await button(page, 'Save policy').click();
   await sees(page, 'The key policy was saved.');
   assert.match((await kms('GetKeyPolicy', { KeyId })).Policy ?? '', /From the browser/);
+});
+
+test('a list of users keeps its narrowed rights, warns before it loses them, and refuses *', async (t) => {
+  const own = { Effect: 'Allow', Principal: { AWS: 'arn:aws:iam::000000000000:root' }, Resource: '*' };
+  const Statement = [
+    { ...own, Action: 'kms:*' },
+    { ...own, Sid: 'KeyUsers', Action: 'kms:Encrypt' },
+  ];
+  const { KeyId } = await createKey('narrow', {
+    Policy: JSON.stringify({ Version: '2012-10-17', Statement }),
+  });
+  const page = await open(t, `/keys/${KeyId}`);
+  const dialog = await openDialog(page, 'Add users');
+  await sees(dialog, 'They will be allowed: Encrypt.');
+  await field(dialog, 'Other principals').fill('*');
+  await sees(dialog, 'would allow every account');
+  assert.ok(await button(dialog, 'Add').isDisabled());
+  await submit(dialog, 'Cancel');
+  await row(page, 'This account').getByRole('checkbox').check();
+  await sees(await openDialog(page, 'Remove users'), 'Later users would also be allowed Decrypt');
 });
 
 test('rotation, aliases, tags and grants can be changed', async (t) => {

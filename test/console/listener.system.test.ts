@@ -250,7 +250,7 @@ test('of concurrent calls that replace the same key policy, one succeeds', async
   assert.deepEqual(outcomes.sort(), ['ConflictException', 'ConflictException', 'saved']);
 });
 
-test('a session uses no KMS key directly, and reaches no key to a volume, and no way to a root access key', async () => {
+test('a session itself cannot use a KMS key, get the key to a volume, or set the recipient of root access keys', async () => {
   const { json } = inConsole(await redeem(await createLink(root)));
   for (const name of ['Decrypt', 'ReEncrypt', 'GenerateDataKey', 'Sign', 'CreateCustomKeyStore'])
     await assert.rejects(json('kms', `TrentService.${name}`), NOT_SERVED, name);

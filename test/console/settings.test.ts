@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { HttpHead } from '../../src/core/http-head.ts';
 import { pointToConsole } from '../../src/server/console/listener.ts';
+import { widestHost } from '../../src/settings/console.ts';
 import { loadSettings } from '../../src/settings/settings.ts';
 
 const load = (flags: Record<string, string>) => () => loadSettings({ flags, env: {}, cwd: '/' });
@@ -48,4 +49,11 @@ test('only console-url, which custodians approve, can put a host name into sign-
   const named = { consoleListen: 'console.example.com:4567', tls: 'auto' };
   assert.throws(load(named), /with a host name, also set console-url/);
   load({ ...named, consoleUrl: 'https://console.example.com:4567' })();
+});
+
+test("the server is reachable from other machines if the API's listener is, or the console's", () => {
+  const host = (flags: Record<string, string>) => widestHost(load(flags)());
+  assert.equal(host({}), '127.0.0.1');
+  assert.equal(host({ consoleListen, consoleUrl: 'https://example.com' }), '0.0.0.0');
+  assert.equal(host({ listen: '192.0.2.1:4566', consoleListen: '127.0.0.1:4567' }), '192.0.2.1');
 });

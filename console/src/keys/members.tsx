@@ -12,7 +12,15 @@ import { arnsOf, type Principals } from './create/draft.ts';
 import { PrincipalsField } from './create/steps.tsx';
 import type { KeyProps } from './key.tsx';
 import { PolicyName, replacePolicy } from './policy.tsx';
-import { addMembers, namesIn, type Role, removeMembers, roleOf, type Statement } from './roles.ts';
+import {
+  actionsOfNewMembers,
+  addMembers,
+  namesIn,
+  type Role,
+  removeMembers,
+  roleOf,
+  type Statement,
+} from './roles.ts';
 
 const meanings: Readonly<Record<Role, string>> = {
   administrators:
@@ -88,6 +96,9 @@ function Members(props: MembersProps) {
       selectionType="multi"
       columns={[{ header: 'Principal', value: (arn) => nameOf(arn, metadata) }]}
       actions={(selected) => {
+        const later = actionsOfNewMembers(removeMembers(list.items, metadata, of, selected), metadata, of);
+        const now = actionsOfNewMembers(list.items, metadata, of);
+        const gained = later.filter((action) => !now.includes(action));
         const kept = selected.filter((arn) => principals(false).includes(arn));
         return (
           <Actions>
@@ -100,6 +111,12 @@ function Members(props: MembersProps) {
                 This removes {names(selected)} from the list. Access through grants and IAM policies remains.
               </p>
               {kept.length > 0 && <Alert type="warning">Another statement still allows {names(kept)}.</Alert>}
+              {gained.length > 0 && (
+                <Alert type="warning">
+                  This list has narrowed rights, which end with its last member. Later {of} would also be
+                  allowed {gained.join(', ')}. To prevent that, add them first.
+                </Alert>
+              )}
             </ConfirmButton>
             <DialogButton text={`Add ${of}`}>
               {(onClose) => <AddMembers {...props} onClose={onClose} />}
@@ -114,15 +131,22 @@ function Members(props: MembersProps) {
 
 function AddMembers({ onClose, ...props }: MembersProps & DialogProps) {
   const [added, setAdded] = useState<Principals>({ chosen: [], typed: '' });
+  const { list, metadata, of } = props;
+  const arns = arnsOf(added);
+  const isPublic = arns.includes('*');
   return (
     <ActionModal
       title={`Add key ${props.of}`}
       submitText="Add"
       onClose={onClose}
-      {...changing(props, addMembers, arnsOf(added))}
+      {...changing(props, addMembers, isPublic ? [] : arns)}
     >
       <div>{meanings[props.of]}</div>
       <PrincipalsField label="Users and roles" value={added} onChange={setAdded} />
+      {isPublic && (
+        <Alert type="error">* would allow every account on this server. Enter ARNs instead.</Alert>
+      )}
+      <div>They will be allowed: {actionsOfNewMembers(list.items, metadata, of).join(', ')}.</div>
     </ActionModal>
   );
 }

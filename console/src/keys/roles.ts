@@ -115,6 +115,14 @@ export function addMembers(
   ];
 }
 
+/** Returns the actions that `addMembers` would allow, without `kms:`. */
+export function actionsOfNewMembers(all: readonly Statement[], key: KeyKind, role: Role): readonly string[] {
+  const actions = addMembers(all, key, role, ['*'])
+    .filter((each) => roleOf(each, key) === role)
+    .flatMap(({ Action }) => namesIn(Action));
+  return [...new Set(actions)].map((action) => action.replace('kms:', ''));
+}
+
 /** Returns the statements with `arns` removed from a role. */
 export const removeMembers: typeof addMembers = (all, key, role, arns) =>
   mapMembers(all, key, role, (members) => members.filter((arn) => !arns.includes(arn)));

@@ -25,6 +25,7 @@ import { volumeMachines } from '../../services/ec2/index.ts';
 import { DESTROY, ERASE, EXPIRE } from '../../services/kms/index.ts';
 import { lockholmService } from '../../services/lockholm/index.ts';
 import { s3Service } from '../../services/s3/index.ts';
+import { widestHost } from '../../settings/console.ts';
 import type { StartContext } from '../../settings/start-context.ts';
 import type { ServerFacts } from '../parts.ts';
 import { copiedHsmBackups, knownBackups, machineOf } from './machine.ts';
@@ -61,13 +62,18 @@ export async function startCustody(front: CustodyStart, server: ServerFacts) {
 
 async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<FrontSources> {
   const { settings, clock, rows, domain, audit, host, isNode } = front;
-  const { listen, data } = settings;
+  const { data } = settings;
   const cloudHsm = await host.use(cloudHsmService);
   const { s3 } = await host.use(s3Service);
   const now = () => clock.now();
   const machine = async () => ({
     volumeMachines: await volumeMachines(rows),
-    ...(await withNodes(await machineOf(server, listen.host), rows, domain.inForce.sealGeneration, isNode)),
+    ...(await withNodes(
+      await machineOf(server, widestHost(settings)),
+      rows,
+      domain.inForce.sealGeneration,
+      isNode,
+    )),
   });
   const clusters: FrontSources['clusters'] = {
     rows,

@@ -8,6 +8,7 @@ import { machineOf } from '../../operator/custody/machine.ts';
 import type { NodeFacts } from '../../platform/database/nodes.ts';
 import { lockholmVersion } from '../../platform/files/version.ts';
 import { Election } from '../../platform/jobs/election.ts';
+import { widestHost } from '../../settings/console.ts';
 import type { OpenFront } from './unseal.ts';
 
 /** Announces this node, and lets it lead until the front stops. Resolves with undefined for a server on SQLite. */
@@ -15,9 +16,9 @@ export async function joinNodes(front: OpenFront) {
   const { settings, seal, clock, log, closing, postgres, store, rows, domain } = front;
   const { node: name, leader: leadership } = front;
   if (postgres === undefined) return undefined;
-  const { data, listen, tlsCert } = settings;
+  const { data, tlsCert } = settings;
   const recordHost = async (): Promise<void> => {
-    const machine = await machineOf({ data, seal, endpoint: () => '' }, listen.host);
+    const machine = await machineOf({ data, seal, endpoint: () => '' }, widestHost(settings));
     await recordNodeHost(rows, machine, domain.inForce.sealGeneration, clock.now());
   };
   await recordHost();
@@ -25,7 +26,7 @@ export async function joinNodes(front: OpenFront) {
     release: lockholmVersion(),
     host: hostname(),
     folder: data,
-    isPlainHttp: tlsCert === null && !isLoopback(listen.host),
+    isPlainHttp: tlsCert === null && !isLoopback(widestHost(settings)),
   };
   /** `LeaderJobs` replaces `work`, which has members while this node runs the jobs. */
   const report = { work: (): Pick<NodeFacts, 'jobs' | 'orders'> => ({}) };
