@@ -171,9 +171,29 @@ test("the growth of the keys' file uses up the same allowance, but its earlier s
   for (let i = 0; i < 5; i++) {
     keys.size += 250_000;
     log.setRationed(true, keys);
-    log.write('LOGIN');
+    log.write('GENERATE_KEY');
   }
-  assert.throws(() => log.write('LOGIN'), { code: 'full' });
+  assert.throws(() => log.write('GENERATE_KEY'), { code: 'full' });
+});
+
+test('wrong passwords, new keys and hourly counts stop no login, use, revocation or backup', () => {
+  const log = new AuditLog(opened('').fd);
+  log.signWith(() => Buffer.alloc(64));
+  log.setRationed(true, { size: 0 });
+  const details = { padding: 'x'.repeat(1_100_000) };
+  for (const [opcode, result] of [
+    ['LOGIN', 'wrong-credential'],
+    ['GENERATE_KEY', 'ok'],
+    ['KEY_USES', 'ok'],
+  ] as const) {
+    log.write(opcode, { result, details });
+    assert.throws(() => log.write(opcode, { result }), { code: 'full' });
+  }
+  for (const opcode of ['LOGIN', 'UNSHARE_KEY', 'DELETE_KEY', 'BACKUP'] as const) log.write(opcode);
+  const uses = new UseCounts(log);
+  for (let i = 0; i < 1_000_000; i++) uses.count('busy');
+  uses.close();
+  assert.equal(log.head.sequence, 8);
 });
 
 test('a large rewrite on a low disk stops further rewrites, but no login, revocation or deletion', () => {

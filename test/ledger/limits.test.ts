@@ -185,6 +185,7 @@ test('blocks and content have one default share, and a new limit reaches an atta
   disk.bytes = FLOOR + MIB / 4;
   await space.refresh();
   assert.equal(await add(A, {}), 'ok', 'blocks do not count against rows');
+  assert.equal((await ledger.storageLimit(A)).isReached, false, 'nor against the files of HSMs');
 
   await overwriteRow(rows, 'account', A, { storageLimit: null });
   await countBlocks();

@@ -7,6 +7,7 @@ import { asParty } from '../../src/core/party.ts';
 import { PART_BYTES, PartBudget } from '../../src/platform/bucket/upload.ts';
 import { EntrySums, entriesOf } from '../../src/platform/database/charges.ts';
 import type { RowsChange } from '../../src/platform/database/rows-contract.ts';
+import { type BackupRecord, chargedBytesOf } from '../../src/services/cloudhsm/backup.ts';
 import type { CloudHsm } from '../../src/services/cloudhsm/cloudhsm.ts';
 import { AuditHeads } from '../../src/services/cloudhsm/cluster/audit-heads.ts';
 import type { StoredCluster } from '../../src/services/cloudhsm/cluster.ts';
@@ -22,9 +23,12 @@ test("one account's uploads to a bucket leave a quarter of the parts to others",
   for (const part of parts) (await part)();
 });
 
-test("the growth of an HSM's files is charged to its account", async () => {
-  const account = '111122223333';
-  const hsms = [{ id: 'hsm-a', state: 'ACTIVE', logBytes: MIB }];
+const account = '111122223333';
+const OWN_MACHINE = 'machine_a';
+
+/** Returns the charge after a host has reported that the files of an HSM have grown from 1 MiB to 3.5 MiB. */
+async function chargeOfGrowth(machine?: string) {
+  const hsms = [{ id: 'hsm-a', state: 'ACTIVE', logBytes: MIB, machine }];
   const cluster = { id: 'row', value: { account, region: 'us-east-1', id: 'cluster-a', hsms } };
   const status = {
     identity: Buffer.alloc(1),
@@ -39,5 +43,20 @@ test("the growth of an HSM's files is charged to its account", async () => {
   };
   await new AuditHeads().record(cluster as unknown as StoredCluster, parts as unknown as CloudHsm);
   const [charged] = new EntrySums(changes.flatMap(entriesOf)).entries;
-  assert.deepEqual([charged?.account, charged?.contentBytes], [account, 2 * MIB]);
+  return [charged?.account, charged?.contentBytes];
+}
+
+test("the growth of an HSM's files is charged to its account, unless the machine is its own", async () => {
+  assert.deepEqual(await chargeOfGrowth(), [account, 2 * MIB]);
+  assert.deepEqual(await chargeOfGrowth(OWN_MACHINE), [account, -MIB]);
+});
+
+test("a backup on a tenant's own machine is free, and no stated size overflows the ledger", () => {
+  const backup = {
+    state: 'READY',
+    elsewhere: OWN_MACHINE,
+    content: { size: Number.MAX_SAFE_INTEGER },
+  } as BackupRecord;
+  assert.equal(chargedBytesOf(backup), 0);
+  assert.equal(chargedBytesOf({ ...backup, machines: [OWN_MACHINE, 'other'] }), 2 ** 32);
 });

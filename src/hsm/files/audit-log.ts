@@ -25,9 +25,9 @@ const MAX_LINES = 500;
 const MAX_READ = 512 * 1024;
 /** The offset of every 64th line is kept in memory as a sparse index. */
 const STEP = 64;
-/** The bytes that an HSM may add to its files on a disk that is nearly full, or at its account's limit: 1 MiB a day. */
+/** What each purpose may add to the files on a disk that is nearly full, or at the account's limit: 1 MiB a day. */
 const RATION = { burst: 2 ** 20, perSecond: 2 ** 20 / 86_400 };
-/** The most of the ration that one growth of the keys' file takes, so that users can still log in after a rewrite. */
+/** The most of the ration that one growth of the keys' file takes, so that a rewrite does not stop other changes. */
 const MAX_GROWTH = RATION.burst / 4;
 /** These append all keys again. So does the confirmation of an unlock code, but only once, and it revokes the former. */
 const REWRITING: readonly Opcode[] = [
@@ -36,6 +36,26 @@ const REWRITING: readonly Opcode[] = [
   'RENEW_CERTIFICATE',
   'SET_MODE',
 ];
+
+/**
+ * Each purpose has a ration of its own, so that neither new keys nor a stranger's wrong passwords can keep users from
+ * logging in and revoking, or the server from making a backup.
+ */
+type Purpose = 'change' | 'revocation' | 'login' | 'count' | 'backup' | 'failure';
+/** Any other opcode is a change. */
+const PURPOSES: Partial<Record<Opcode, Purpose>> = {
+  DELETE_USER: 'revocation',
+  CHANGE_PASSWORD: 'revocation',
+  DISCARD_PASSWORD: 'revocation',
+  REMOVE_MEMBER: 'revocation',
+  CONFIRM_UNLOCK_CODE: 'revocation',
+  DELETE_KEY: 'revocation',
+  UNSHARE_KEY: 'revocation',
+  LOGIN: 'login',
+  LOGOUT: 'login',
+  KEY_USES: 'count',
+  BACKUP: 'backup',
+};
 
 const rationSpent = (): HsmError =>
   new HsmError(
@@ -50,7 +70,9 @@ export class AuditLog {
   readonly #digest = createHash('sha256');
   readonly #offsets: number[] = [];
   readonly #uses = new Map<string, number>();
-  readonly #ration = new TokenBucket(RATION);
+  readonly #rations = new Map<Purpose, TokenBucket>();
+  /** The keys' file grows after the entry of a change, so the purpose of the last one pays for that. */
+  #payer: Purpose = 'change';
   /** Pays for the whole growth of the keys' file. Its debt refuses only further rewrites. */
   readonly #rewrites = new TokenBucket(RATION);
   /** Present while the log is rationed. `counted` is the size of the keys' file up to which the ration was spent. */
@@ -104,14 +126,17 @@ export class AuditLog {
     this.#rationed = isRationed ? (this.#rationed ?? { keys, counted: keys.size }) : undefined;
   }
 
-  /** Durably appends an entry and returns its number. Throws `full`, or `state` if there is no key to sign it. */
-  write(opcode: Opcode, { result = 'ok', ...facts }: AuditFacts = {}): number {
+  /**
+   * Durably appends an entry and returns its number. Throws `full`, or `state` if there is no key to sign it. No ration
+   * applies if `isRare`, which means that a client cannot cause many such entries.
+   */
+  write(opcode: Opcode, { result = 'ok', ...facts }: AuditFacts = {}, isRare = needsNoKey(opcode)): number {
     if (this.#sign === undefined && !needsNoKey(opcode))
       throw new HsmError('state', 'the HSM has no key to sign its audit log with');
     const sequence = this.#lines + 1;
     const entry = { sequence, boot: this.boot, time: Date.now(), opcode, result, ...facts };
     const line = Buffer.from(`${auditLine({ ...entry, previous: this.#previous }, this.#sign)}\n`);
-    if (!needsNoKey(opcode)) this.#spendRation(opcode, line.length);
+    if (!isRare) this.#spendRation(opcode, result, line.length);
     this.file.write(this.#end, line);
     this.#count(line.subarray(0, -1));
     return sequence;
@@ -151,16 +176,23 @@ export class AuditLog {
     return lines.slice(skip, skip + Math.min(limit, MAX_LINES));
   }
 
-  #spendRation(opcode: Opcode, bytes: number): void {
+  #spendRation(opcode: Opcode, result: string, bytes: number): void {
     if (this.#rationed === undefined) return;
     const now = performance.now();
-    if (this.#ration.waitMs(now) > 0) throw rationSpent();
+    const purpose = result === 'ok' ? (PURPOSES[opcode] ?? 'change') : 'failure';
+    if (this.#rationOf(purpose).waitMs(now) > 0) throw rationSpent();
+    this.#rationOf(purpose).spend(bytes, now);
     const { keys, counted } = this.#rationed;
     this.#rationed.counted = keys.size;
     const growth = Math.max(0, keys.size - counted);
-    this.#ration.spend(bytes + Math.min(growth, MAX_GROWTH), now);
+    this.#rationOf(this.#payer).spend(Math.min(growth, MAX_GROWTH), now);
     this.#rewrites.spend(growth, now);
     if (REWRITING.includes(opcode) && this.#rewrites.waitMs(now) > 0) throw rationSpent();
+    if (purpose === 'change' || purpose === 'revocation') this.#payer = purpose;
+  }
+
+  #rationOf(purpose: Purpose): TokenBucket {
+    return this.#rations.getOrInsertComputed(purpose, () => new TokenBucket(RATION));
   }
 
   #replay(line: Buffer): void {

@@ -71,8 +71,11 @@ export class UseCounts {
   }
 
   #report(handle: string, count: Count): void {
-    this.#audit.write('KEY_USES', { key: handle, details: { session: count.session, total: count.total } });
-    count.reported = count.total;
+    const { session, total, reported } = count;
+    // The hourly counts of many keys can use up the ration, which must not stop a busy key.
+    const isRare = total - reported >= REPORT_USES;
+    this.#audit.write('KEY_USES', { key: handle, details: { session, total } }, isRare);
+    count.reported = total;
   }
 
   #countOf(handle: string): Count {

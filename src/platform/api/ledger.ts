@@ -163,7 +163,8 @@ export class Ledger {
     account: string,
   ): Promise<{ readonly bytes: Limits['bytes']; readonly isReached: boolean }> {
     const standing = await this.#recentStanding(account);
-    const isReached = refusalOf(standing, { ...noAmounts(), contentBytes: 1 }, 0)?.[0] === 'limit';
+    // As for rows, blocks do not count: others could otherwise ration the HSMs of an account with large volumes.
+    const isReached = refusalOf(standing, { ...noAmounts(), rowBytes: 1 }, 0)?.[0] === 'limit';
     return { bytes: limitsOf(standing).bytes, isReached };
   }
 

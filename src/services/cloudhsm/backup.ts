@@ -11,6 +11,7 @@ import { HSM_BACKUPS_FOLDER } from '../../hsm-host/files.ts';
 import type { RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import { defineTable } from '../../platform/database/table.ts';
 import type { ClusterRecord, Initialization } from './cluster.ts';
+import { isTenantMachine } from './machines/machine.ts';
 
 export interface BackupContent {
   readonly size: number;
@@ -92,12 +93,7 @@ export const hsmBackupTable = defineTable<BackupRecord>({
         ? []
         : [{ path: `${HSM_BACKUPS_FOLDER}/${id}`, range: 'whole', isList: false, sha256: content.sha256 }],
   },
-  charges: {
-    of: ({ value: { account, state, content, source } }) => ({
-      account,
-      contentBytes: state === 'DELETED' ? 0 : (content?.size ?? source?.size ?? 0),
-    }),
-  },
+  charges: { of: ({ value }) => ({ account: value.account, contentBytes: chargedBytesOf(value) }) },
 });
 export type StoredBackup = Stored<BackupRecord>;
 
@@ -115,6 +111,17 @@ export const putBackup = (stored: StoredBackup, change: Partial<BackupRecord>): 
 /** Returns the ids of the machines other than the server's that may have a file of the backup. */
 export const remoteCopiesOf = ({ machines, elsewhere, state }: BackupRecord): readonly string[] =>
   machines ?? (elsewhere === undefined || state === 'DELETED' ? [] : [elsewhere]);
+
+/** A host states the size of its file, and must not be able to overflow the ledger's sums. */
+const MAX_CHARGE = 2 ** 32;
+
+/** Returns the bytes that an account pays for a backup. Files on its own machines are free. */
+export function chargedBytesOf(backup: BackupRecord): number {
+  const { state, content, source, elsewhere } = backup;
+  const isOnOwnMachines = elsewhere !== undefined && remoteCopiesOf(backup).every(isTenantMachine);
+  if (state === 'DELETED' || isOnOwnMachines) return 0;
+  return Math.min(content?.size ?? source?.size ?? 0, MAX_CHARGE);
+}
 
 /** Returns the record of a backup in state CREATE_IN_PROGRESS. Throws if the cluster is not initialized. */
 export function newBackup(cluster: ClusterRecord, id: string, created: number): BackupRecord {

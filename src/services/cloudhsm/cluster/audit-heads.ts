@@ -1,7 +1,8 @@
 /** Journals the ends of the HSMs' audit logs, so that a tenant can detect a log that was rewritten or shortened later. */
 import { identityFingerprint } from '../../../hsm/protocol/chain.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
-import { putHsm, type StoredCluster } from '../cluster.ts';
+import { locationOf, putHsm, type StoredCluster } from '../cluster.ts';
+import { isTenantMachine } from '../machines/machine.ts';
 import { isUsable } from './describe.ts';
 import { eventOf } from './progress.ts';
 
@@ -22,13 +23,16 @@ export class AuditHeads {
   /** Hosts report every ten seconds, which leads to a call on the leader. */
   async record(stored: StoredCluster, { host, events, clock }: CloudHsm): Promise<void> {
     const { value: cluster } = stored;
-    for (const { id, logBytes: charged = 0 } of cluster.hsms.filter((hsm) => isUsable(hsm, host))) {
+    for (const hsm of cluster.hsms.filter((each) => isUsable(each, host))) {
+      const { id, logBytes: charged = 0 } = hsm;
       const status = host.status(id);
       // A host on another machine is not trusted with the size of an event.
       if (status?.audit === undefined || !/^[0-9a-f]{64}$/.test(status.audit.hash)) continue;
       const { sequence, hash } = status.audit;
       const [last, time] = [this.#recorded.get(id), clock.now()];
-      const logBytes = Math.floor(Math.min(status.fileBytes, MAX_CHARGE) / CHARGE_STEP) * CHARGE_STEP;
+      // A tenant's own disk is free, so its machine cannot cause commits by reporting sizes.
+      const fileBytes = isTenantMachine(locationOf(cluster, hsm).machine) ? 0 : status.fileBytes;
+      const logBytes = Math.floor(Math.min(fileBytes, MAX_CHARGE) / CHARGE_STEP) * CHARGE_STEP;
       const age = last === undefined ? Number.POSITIVE_INFINITY : Math.abs(time - last.time);
       const isDue =
         logBytes === charged ? last?.hash !== hash && age >= INTERVAL_MS : age >= CHARGE_INTERVAL_MS;

@@ -8,6 +8,7 @@ import { joinChanges } from '../../../platform/database/table.ts';
 import {
   type BackupRecord,
   type BackupSource,
+  chargedBytesOf,
   putBackup,
   remoteCopiesOf,
   type StoredBackup,
@@ -211,7 +212,7 @@ async function hasSpaceForBackup(cluster: ClusterRecord, now: number, parts: Clo
   const backups = await parts.backups.ofCluster(cluster, cluster.id);
   // A backup that awaits its deletion still has its file.
   const last = backups.find(({ value }) => value.content !== undefined && value.state !== 'DELETED')?.value;
-  return last?.content === undefined || now - last.created >= Math.floor(last.content.size / MIB) * DAY_MS;
+  return last === undefined || now - last.created >= Math.floor(chargedBytesOf(last) / MIB) * DAY_MS;
 }
 
 /** Deletes backups older than the cluster's retention. The newest one is always kept. */

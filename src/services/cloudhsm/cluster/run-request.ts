@@ -11,6 +11,7 @@ import {
   membersOf,
   type StoredCluster,
 } from '../cluster.ts';
+import { isTenantMachine } from '../machines/machine.ts';
 import { addressOf } from '../rules/addresses.ts';
 import { deviceRequest } from '../rules/device.ts';
 import { presumedHost } from '../rules/machine.ts';
@@ -62,7 +63,7 @@ export function runRequest(
       .filter((other) => !isHere(other))
       .map(peer),
     removed,
-    limit,
+    limit: isTenantMachine(locationOf(cluster, hsm).machine) ? undefined : limit,
     clientNetworks: clientNetworksOf(cluster.tags),
     backupId: hsm.backupId ?? '',
     clusterCertificate: cluster.initialization?.clusterCertificate ?? '',
