@@ -204,3 +204,10 @@ test('doctor reports each defect of a stopped server, with a command', async (t)
   assert.equal(await problems(), 'drill');
   assert.equal(await problems(ownCertificate), 'settings drill tls');
 });
+
+test('the rules forbid legal orders unless the operator allows them', async () => {
+  const { rules } = await planOf({
+    custodians: ['ana', 'ben', 'cho'].map((name) => at(`${name}.pub`)).join(),
+  });
+  assert.deepEqual([rules?.actions.rules, rules?.actions.disclose], [{ custodian: 1 }, undefined]);
+});
