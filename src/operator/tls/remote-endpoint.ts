@@ -23,7 +23,7 @@ export async function remoteEndpoint(
   const url = new URL(given ?? local);
   if (given === undefined) {
     if (listen.host === '0.0.0.0' || listen.host === '::') url.hostname = hostname();
-    if (leaf && !isFor(leaf, url)) url.hostname = firstName(leaf) ?? url.hostname;
+    if (leaf && !isFor(leaf, url)) url.hostname = bestName(leaf, listen.host) ?? url.hostname;
   }
   const endpoint = url.origin;
   // Another name belongs to a proxy, which has a certificate of its own.
@@ -37,5 +37,12 @@ function isFor(certificate: X509Certificate, url: URL): boolean {
   return (isIP(host) ? certificate.checkIP(host) : certificate.checkHost(host)) !== undefined;
 }
 
-const firstName = ({ subjectAltName = '' }: X509Certificate): string | undefined =>
-  subjectAltName.split(', ').flatMap((name) => /^(?:DNS|IP Address):([\w.-]+)$/.exec(name)?.[1] ?? [])[0];
+const isLoopback = (host: string): boolean => /^(?:(?:.+\.)?localhost|127\.[\d.]+|::1)$/.test(host);
+
+/** Certificates often list `localhost` first, which is of use only if the server listens nowhere else. */
+function bestName({ subjectAltName = '' }: X509Certificate, listenHost: string): string | undefined {
+  const names = subjectAltName
+    .split(', ')
+    .flatMap((name) => /^(?:DNS|IP Address):([\w.-]+)$/.exec(name)?.[1] ?? []);
+  return names.find((name) => isLoopback(name) === isLoopback(listenHost)) ?? names[0];
+}
