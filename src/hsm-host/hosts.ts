@@ -6,6 +6,7 @@ import type { Term } from '../platform/database/leader.ts';
 import type { HostClient, HostEvents, HostMessageName, HostReply, HostRequest } from './client.ts';
 import type { Commits } from './last-commit.ts';
 import { type HsmStatus, leaderMessages } from './messages.ts';
+import { isOwnAddress } from './own-address.ts';
 
 /** Where an HSM or a backup file of an account is. */
 export interface Location {
@@ -82,6 +83,13 @@ export class HsmHosts {
   usableBy(account: string): readonly HostClient[] {
     return this.#all.filter(
       ({ machine, options }) => machine !== undefined && (options.account ?? account) === account,
+    );
+  }
+
+  /** Whether an IP address is this node's, or one that the settings give a host. Their names are not resolved. */
+  isServerAddress(address: string): boolean {
+    return (
+      isOwnAddress(address) || this.#all.some(({ machine, options }) => machine === address && !options.added)
     );
   }
 

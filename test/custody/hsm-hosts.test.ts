@@ -3,6 +3,10 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import type { AccountRegion } from '../../src/core/ids.ts';
 import { Clusters } from '../../src/custody/collect/clusters.ts';
+import type { HostClient } from '../../src/hsm-host/client.ts';
+import { HsmHosts } from '../../src/hsm-host/hosts.ts';
+import { type ClusterRecord, tenantMachineTable } from '../../src/services/cloudhsm/index.ts';
+import { placeHsm } from '../../src/services/cloudhsm/rules/machine.ts';
 import { keyStoreTable } from '../../src/services/kms/index.ts';
 import { ACCOUNT, REGION, startKms } from '../support/kms.ts';
 import { overwriteRow } from '../support/rows.ts';
@@ -94,12 +98,12 @@ for (const [other, party] of [
 test('a machine that the account added is the tenant’s, unless it is the server’s, removed, or shares its name', async () => {
   const [id, address] = ['machine_1', '203.0.113.7'];
   const judge = async (names: readonly string[], more: readonly object[] = []) => {
-    await putCluster(id, { elsewhere: id, machines: [{ id, names }, ...more], hsms: [hsmOn(id)] });
+    await putCluster(id, { elsewhere: id, machines: [{ id, names, added: 0 }, ...more], hsms: [hsmOn(id)] });
     const { readers, exposed } = await judged();
     return [readers, exposed];
   };
-  const add = (wasOnServer: boolean) =>
-    overwriteRow(kms.rows, 'hsm-machine', `${ACCOUNT}/${id}`, { addedBy: 'Eve', added: 0, wasOnServer });
+  const add = (wasOnServer: boolean, added = 0) =>
+    overwriteRow(kms.rows, 'hsm-machine', `${ACCOUNT}/${id}`, { addedBy: 'Eve', added, wasOnServer });
   const operators = [['root'], ['root']];
   assert.deepEqual(await judge([address]), operators);
   await add(false);
@@ -110,8 +114,38 @@ test('a machine that the account added is the tenant’s, unless it is the serve
   );
   assert.deepEqual(await judge(['127.0.0.1', address]), operators);
   assert.deepEqual(await judge([address], [{ id: 'machine_2', names: [address] }]), operators);
+  await add(false, 1);
+  assert.deepEqual(await judge([address]), operators, 'it was added again');
   await add(true);
   assert.deepEqual(await judge([address]), operators);
+});
+
+test('the address of a host in the settings is the server’s, and that of an added one is not', () => {
+  const isServers = (options: object) =>
+    new HsmHosts([{ machine: '203.0.113.9', options } as HostClient]).isServerAddress('203.0.113.9');
+  assert.deepEqual([{}, { added: {} }].map(isServers), [true, false]);
+});
+
+test('a new HSM keeps the first addition of its machine, and conflicts with its removal', async () => {
+  const { rows } = kms;
+  const [id, address] = ['machine_3', '203.0.113.8'];
+  const client = { machine: address, machineId: id, options: { added: { id } } } as HostClient;
+  const placeIn = (cluster: ClusterRecord) =>
+    placeHsm(cluster, 'zone', cluster.elsewhere === undefined, { rows, host: new HsmHosts([client]) });
+  const add = (added: number) =>
+    overwriteRow(rows, 'hsm-machine', `${ACCOUNT}/${id}`, { host: address, added });
+  const removal = async () =>
+    tenantMachineTable.delete((await rows.get(tenantMachineTable, `${ACCOUNT}/${id}`)) ?? assert.fail());
+  await add(1);
+  const first = await placeIn(place as ClusterRecord);
+  await rows.commit(await removal());
+  await assert.rejects(rows.commit(first.change), { code: 'conflict' });
+  await assert.rejects(placeIn(first.placed), /has just been removed/);
+  await add(2);
+  const [second, late] = [await placeIn(first.placed), await removal()];
+  assert.deepEqual(second.placed.machines, [{ id, names: [address], added: 1 }]);
+  await rows.commit(second.change);
+  await assert.rejects(rows.commit(late), { code: 'conflict' });
 });
 
 test('a key that was deleted after an HSM was lost is still in that HSM', async () => {

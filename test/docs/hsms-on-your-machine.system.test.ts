@@ -94,12 +94,14 @@ test('taking the network off the allow-list disconnects the host and its HSMs', 
   await waitFor('the key to fail', () => encrypt().then(() => undefined, String));
 });
 
-test('a host that restarts with a new key keeps its HSMs', async () => {
+test('a host that restarts with a new key while the server is down keeps its HSMs', async () => {
   await allow('127.0.0.0/8');
   await callOperator(data, 'ReloadSettings', {});
-  await machine?.stop();
+  await waitFor('the machine', async () => (await listed()).find(({ Connected }) => Connected));
+  await Promise.all([server.stop(), machine?.stop()]);
   await rm(path('hsms/hsm-host-key'));
   machine = await startHost();
+  server = await start();
   await waitFor('a locked HSM', async () => {
     const { Clusters } = await (await tenant()).call(cloudhsm, 'DescribeClusters', {});
     return Clusters?.[0]?.Hsms?.find(({ StateMessage }) => StateMessage?.includes('unlock'));

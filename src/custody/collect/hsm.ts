@@ -74,7 +74,7 @@ export function hsmFacts(given: HsmContext, holding: ClusterWithMaterial): reado
   const context = {
     ...given,
     people: given.people.with([...supposed, ...claimed]),
-    // A machine is added before it gets an HSM, so the claim covers all of its past.
+    // A claim counts only if it is older than the family's HSMs on that machine, so it covers all of their past.
     accessPeriods: given.accessPeriods.map((period) => ({ ...period, people: period.people.with(claimed) })),
   };
   return [

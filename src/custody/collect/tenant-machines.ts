@@ -11,8 +11,9 @@ import {
 import type { ClaimedMachine } from './hsm-facts.ts';
 
 /**
- * Returns the machines of these clusters that an account has added and not removed, and that never had an address of the
- * server. Facts refer to machines by name, so a name counts only if that is true of every machine that has had it.
+ * Returns the machines of these clusters that an account added before they got their HSMs and has not removed since, and
+ * that never had an address of the operator. Facts refer to machines by name, so a name counts only if that is true of
+ * every machine that has had it.
  */
 export async function claimedMachines(
   rows: Rows,
@@ -21,12 +22,13 @@ export async function claimedMachines(
   const claims: ClaimedMachine[] = [];
   const unclaimed = new Set<string>();
   for (const cluster of clusters)
-    for (const { id, names } of machinesOf(cluster)) {
+    for (const { id, names, added } of machinesOf(cluster)) {
       const { account } = cluster;
       const row = isTenantMachine(id)
         ? (await rows.get(tenantMachineTable, `${account}/${id}`))?.value
         : undefined;
-      const isClaimed = row !== undefined && !row.wasOnServer && !names.some(isOwnAddress);
+      const isClaimed =
+        row !== undefined && row.added === added && !row.wasOnServer && !names.some(isOwnAddress);
       for (const host of names)
         if (isClaimed) claims.push({ host, account, by: row.addedBy, time: row.added });
         else unclaimed.add(host);

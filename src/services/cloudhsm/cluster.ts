@@ -63,6 +63,8 @@ export interface MachineRecord {
   readonly id: string;
   /** Every name that the settings have had for it, the latest last. Declared facts refer to it by these names. */
   readonly names: readonly string[];
+  /** For a tenant's machine, its `added` when it got the cluster's first HSM. No later addition counts for the cluster. */
+  readonly added?: number;
 }
 
 export interface Initialization {
@@ -196,10 +198,20 @@ export const machinesOf = ({
   machines ?? (elsewhere === undefined ? [] : [{ id: elsewhere, names: machineNames }]);
 
 /** Returns the cluster's machines, with `name` as the latest name of the machine `id`. */
-export function withMachine(cluster: ClusterRecord, id: string, name: string): readonly MachineRecord[] {
+export function withMachine(
+  cluster: ClusterRecord,
+  id: string,
+  name: string,
+  added?: number,
+): readonly MachineRecord[] {
   const all = machinesOf(cluster);
-  const former = all.find((machine) => machine.id === id)?.names.filter((each) => each !== name) ?? [];
-  return [...all.filter((machine) => machine.id !== id), { id, names: [...former, name] }];
+  const former = all.find((machine) => machine.id === id) ?? {
+    id,
+    names: [],
+    ...(added !== undefined && { added }),
+  };
+  const names = [...former.names.filter((each) => each !== name), name];
+  return [...all.filter((machine) => machine.id !== id), { ...former, names }];
 }
 
 export const hasHadHsms = ({ hsms, meteredHours }: ClusterRecord): boolean =>

@@ -8,7 +8,7 @@ import { messageOf } from '../../../core/errors.ts';
 import * as model from '../../../core/shapes/lockholm.ts';
 import { addressText } from '../../../hsm/client/address.ts';
 import { isOwnAddress } from '../../../hsm-host/own-address.ts';
-import { ApiClient } from '../../api-client.ts';
+import { ApiClient, ApiFailure } from '../../api-client.ts';
 import type { ProfileOptions } from '../../api-profile.ts';
 import { commandLine } from '../../command-line.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
@@ -36,6 +36,7 @@ export interface RunningHost {
 const DEFAULT_PORT = 2220;
 const CONNECT_MS = 45_000;
 const POLL_MS = 500;
+const RETRY_MS = 5_000;
 
 /** Returns the host's default flags, and a function that adds it and returns what to print. Undefined without a profile. */
 export async function planMachine(options: AddOptions) {
@@ -57,12 +58,32 @@ export async function planMachine(options: AddOptions) {
     add: (host: RunningHost): Promise<string> =>
       addMachine(api, host, options).catch(async (error: unknown) => {
         // Existing HSMs must start again even while the server is down, or after the profile's key was replaced.
-        if (host.hasHadHsms)
-          return `The server did not confirm this machine, which waits for it: ${messageOf(error)}`;
+        if (host.hasHadHsms) {
+          if (isOutage(error)) void addLater(api, host, options);
+          return unconfirmed(error);
+        }
         await host.stop();
         throw error;
       }),
   };
+}
+
+const unconfirmed = (error: unknown): string =>
+  `The server did not confirm this machine, which waits for it: ${messageOf(error)}`;
+
+/** A call that got no response has the network's error as its cause. */
+const isOutage = (error: unknown): boolean =>
+  error instanceof ApiFailure ? error.status >= 500 : error instanceof Failure && error.cause !== undefined;
+
+/** Retries until the server answers, because it cannot find a machine whose address or key has changed. Never rejects. */
+async function addLater(api: ApiClient, host: RunningHost, options: AddOptions): Promise<void> {
+  while (!(await Promise.race([host.stopped, delay(RETRY_MS, undefined, { ref: false })]))) {
+    try {
+      return printNotice(await addMachine(api, host, options));
+    } catch (error) {
+      if (!isOutage(error)) return printNotice(unconfirmed(error));
+    }
+  }
 }
 
 async function addMachine(
@@ -91,7 +112,7 @@ async function addMachine(
     `The server is connected. Your account's new HSMs run here, on the ports from ${Port + 1}. Next, on this machine:`,
     `  ${commandLine({ profile }, 'key-store', 'create', 'my-store', ...hsmsOn)}`,
     ...(machine.OnServer
-      ? ["This is the server's own machine, so the custody report counts it as the operator's."]
+      ? ["This is one of the server's machines, so the custody report counts it as the operator's."]
       : []),
   ].join('\n');
 }

@@ -4,7 +4,6 @@ import { isDeepStrictEqual } from 'node:util';
 import { TaskQueue } from '../../../core/task-queue.ts';
 import { encodeBinding } from '../../../engine/protocol/binding.ts';
 import { HostClient } from '../../../hsm-host/client.ts';
-import { isOwnAddress } from '../../../hsm-host/own-address.ts';
 import { remoteHsmClient } from '../../../hsm-host/remote-host.ts';
 import { retryConflicts } from '../../../platform/database/conflict.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
@@ -94,11 +93,11 @@ export class MachineConnections {
 
   /** Returns the machine's key. Only this node can see that the machine is its own, so it first records that. */
   async #prepareConnection(id: string): Promise<Buffer> {
-    const { rows, engine } = this.#parts;
+    const { rows, engine, hsmHost } = this.#parts;
     const stored = await rows.get(tenantMachineTable, id);
     if (stored === undefined) throw new Error('it was removed');
     const { value } = stored;
-    if (!value.wasOnServer && isOwnAddress(value.host))
+    if (!value.wasOnServer && hsmHost.isServerAddress(value.host))
       await rows.commit(tenantMachineTable.update(stored, { ...value, wasOnServer: true }));
     const { password } = await engine.call('openStoreCredential', {
       binding: encodeBinding(bindingOf(value)),

@@ -17,10 +17,10 @@ export interface TenantMachine {
   readonly port: number;
   /** If this is empty, it gets the zones that no other machine of the account names. */
   readonly zones: readonly string[];
-  /** The ARN of the caller that added it at this address, and the time in milliseconds since the epoch. */
+  /** The ARN of the caller that added it and gave all its addresses since, and the time in milliseconds since the epoch. */
   readonly addedBy: string;
   readonly added: number;
-  /** Whether it ever had an address of the server, or of one of its nodes. */
+  /** Whether it has had an address of a node, or of a host in the settings. */
   readonly wasOnServer: boolean;
   /** Its pre-shared key as a token, in base64. */
   readonly token: string;

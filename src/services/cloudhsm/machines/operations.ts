@@ -5,7 +5,6 @@ import type * as model from '../../../core/shapes/lockholm.ts';
 import { encodeBinding } from '../../../engine/protocol/binding.ts';
 import type { Engine } from '../../../engine/protocol/messages.ts';
 import { hostAheadRow } from '../../../hsm-host/last-commit.ts';
-import { isOwnAddress } from '../../../hsm-host/own-address.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { joinChanges, settingTable } from '../../../platform/database/table.ts';
@@ -73,11 +72,12 @@ export const addHsmMachine = operation('AddHsmMachine', {
     const binding = encodeBinding(bindingOf({ account, id }));
     const { token } = await engine.call('sealStoreCredential', { binding, password: Key });
     const machine: TenantMachine = {
-      ...(stored?.value.host === host
+      // A move by somebody else is a new addition, so that nobody's name vouches for an address that they did not give.
+      ...(stored && (stored.value.host === host || stored.value.addedBy === caller.arn)
         ? stored.value
         : { account, id, addedBy: caller.arn, added: call.time }),
       ...{ host, port, zones },
-      wasOnServer: stored?.value.wasOnServer || isOwnAddress(host),
+      wasOnServer: stored?.value.wasOnServer || cloudHsm.host.isServerAddress(host),
       token: Buffer.from(token).toString('base64'),
     };
     call.record.responseElements = { machineId: id };

@@ -26,7 +26,7 @@ export const createHsm = operation('CreateHsm', {
       );
     const begin = await bootstrapOf(value, parts);
     const isFirst = begin.beginning === 'first' || !hasHadHsms(value);
-    const { placed, machine, host } = placeHsm(value, AvailabilityZone, isFirst, parts.host);
+    const { placed, machine, host, change } = await placeHsm(value, AvailabilityZone, isFirst, parts);
     const location = { account: value.account, machine };
     const copy =
       begin.backupId === undefined ? {} : await requireBackupAt(location, placed, begin.backupId, parts);
@@ -47,7 +47,7 @@ export const createHsm = operation('CreateHsm', {
     } as const;
     call.record.responseElements = { hsmId: id };
     const put = replaceCluster(cluster, { ...placed, hsms: [...value.hsms, hsm] });
-    await call.commit(joinChanges(put, counted.change, taken.change, copy));
+    await call.commit(joinChanges(put, change, counted.change, taken.change, copy));
     parts.reconcile(cluster.id);
     return { Hsm: describeHsm(placed, hsm, parts.host) };
   },

@@ -8,7 +8,7 @@ import { requireBackup } from '../backups.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { type ClusterRecord, type HsmRecord, locationOf, machinesOf, withMachine } from '../cluster.ts';
 import { invalidRequest } from '../errors.ts';
-import { isTenantMachine } from '../machines/machine.ts';
+import { isTenantMachine, tenantMachineTable } from '../machines/machine.ts';
 
 const NO_HOST =
   'This server has no machine for HSMs. Its operator must run lockholm hsm host and name it in the setting hsm-host: ' +
@@ -73,13 +73,20 @@ export interface Placement {
   /** The id of the machine, or undefined for the server's own. */
   readonly machine: string | undefined;
   readonly host: HostClient;
+  /** Rewrites the row of a tenant's machine, so that its concurrent removal conflicts whichever commits first. */
+  readonly change: RowsChange;
 }
 
 /**
  * Chooses the machine of a new HSM. `isFirst`: no earlier HSM of the cluster had keys. Throws
  * CloudHsmInvalidRequestException if there is none, or if it is not connected.
  */
-export function placeHsm(cluster: ClusterRecord, zone: string, isFirst: boolean, hosts: HsmHosts): Placement {
+export async function placeHsm(
+  cluster: ClusterRecord,
+  zone: string,
+  isFirst: boolean,
+  { host: hosts, rows }: Pick<CloudHsm, 'host' | 'rows'>,
+): Promise<Placement> {
   const { elsewhere: _first, machines: _machines, machineNames: _names, ...unplaced } = cluster;
   const known: ClusterRecord = isFirst ? unplaced : cluster;
   const isLocal = !isFirst && cluster.elsewhere === undefined;
@@ -89,21 +96,25 @@ export function placeHsm(cluster: ClusterRecord, zone: string, isFirst: boolean,
     const [hsm] = cluster.hsms;
     throw invalidRequest((hsm && machineProblem(cluster, hsm, hosts)) ?? noHostIn(zone, cluster, hosts));
   }
-  if (host.machine === undefined) return { placed: known, machine: undefined, host };
+  if (host.machine === undefined) return { placed: known, machine: undefined, host, change: {} };
   const machine = host.machineId;
   if (machine === undefined) throw invalidRequest(notReached(host));
-  const machines = withMachine(known, machine, host.machine);
   if (hosts.find({ account: cluster.account, machine }) !== host)
     throw invalidRequest(
       `Two HSM machines have the id of ${host.machine}. Each needs a data folder of its own.`,
     );
+  const row = host.options.added && (await rows.get(tenantMachineTable, `${cluster.account}/${machine}`));
+  if (host.options.added && row?.value.host !== host.machine)
+    throw invalidRequest(`The HSM machine ${host.machine} has just been removed or moved: try again.`);
+  const machines = withMachine(known, machine, host.machine, row?.value.added);
   if (machines.length > (cluster.device === undefined ? MAX_MACHINES : 1))
     throw invalidRequest(
       cluster.device === undefined
         ? `A cluster can use ${MAX_MACHINES} machines in its life. Create another cluster from a backup.`
         : `The keys are in the device ${cluster.device}, so all HSMs must be on its machine. Use a zone of that machine.`,
     );
-  return { placed: { ...known, elsewhere: known.elsewhere ?? machine, machines }, machine, host };
+  const change = row ? tenantMachineTable.update(row, row.value) : {};
+  return { placed: { ...known, elsewhere: known.elsewhere ?? machine, machines }, machine, host, change };
 }
 
 function noHostIn(zone: string, { account, elsewhere }: ClusterRecord, hosts: HsmHosts): string {
