@@ -72,7 +72,7 @@ export const addHsmMachine = operation('AddHsmMachine', {
     const binding = encodeBinding(bindingOf({ account, id }));
     const { token } = await engine.call('sealStoreCredential', { binding, password: Key });
     const machine: TenantMachine = {
-      // A move by somebody else is a new addition, so that nobody's name vouches for an address that they did not give.
+      // A move by another caller is a new addition, so that the report names who gave the address.
       ...(stored && (stored.value.host === host || stored.value.addedBy === caller.arn)
         ? stored.value
         : { account, id, addedBy: caller.arn, added: call.time }),
