@@ -37,7 +37,7 @@ export const defaultPlaces = ({ isSystem, folder }: Layout) => ({
   data: join(isSystem ? '/var/lib/lockholm' : folder, 'data'),
   seal: join(isSystem ? '/var/lib/lockholm-seal' : join(folder, 'seal'), 'seal'),
   backup: isSystem ? '/var/lib/lockholm-backup' : join(folder, 'backup'),
-  recovery: isSystem ? '/root/lockholm-recovery' : join(folder, 'recovery'),
+  recovery: isSystem ? '/var/lib/lockholm-recovery' : join(folder, 'recovery'),
 });
 
 /** The link to the settings that `lockholm init` wrote for this user. XDG Base Directory Specification, "XDG_CONFIG_HOME". */

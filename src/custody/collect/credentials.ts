@@ -3,7 +3,7 @@ import { FIRST_ACCOUNT } from '../../core/ids.ts';
 import { accessKeyTable } from '../../platform/auth/access-keys.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
-import { enforced, recorded, withBasis } from '../basis.ts';
+import { assumed, enforced, recorded, withBasis } from '../basis.ts';
 import { CLEAR, type Fact, type FactWithoutBasis } from '../facts.ts';
 import { credentialName, DATA_FOLDER, FRONT, outsiderParty } from './names.ts';
 import { type People, tenantPartyFacts } from './people.ts';
