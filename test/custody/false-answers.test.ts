@@ -8,7 +8,7 @@ import { copyFile, mkdir, rename, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { callOperator } from '../../src/cli/operator-client.ts';
-import { rootArn } from '../../src/core/ids.ts';
+import { FIRST_ACCOUNT, rootArn } from '../../src/core/ids.ts';
 import { isSafe } from '../../src/core/levels.ts';
 import type { HsmCluster } from '../../src/custody/collect/hsm-facts.ts';
 import { setUpOf } from '../../src/custody/set-up.ts';
@@ -98,7 +98,14 @@ test('a seal that was copied out of the data folder is still there for a thief',
   assert.deepEqual([now, steps[0]], ['for-ever', 'Remove the file seal from the data folder.']);
 });
 
-test('a thief gets what is left in the recovery folder, or may be', async () => {
+test('a thief gets what is left in the recovery folder, or may be', async (t) => {
+  const kms = await startKms();
+  t.after(() => kms.stop());
+  const Principal = { AWS: [ACCOUNT, FIRST_ACCOUNT] };
+  const Policy = JSON.stringify({
+    Statement: [{ Effect: 'Allow', Principal, Action: 'kms:*', Resource: '*' }],
+  });
+  const key: string = (await kms.call('CreateKey', { Policy })).KeyMetadata.Arn;
   const [data, recovery] = [join(folder.path, 'one-disk'), join(folder.path, 'recovery')];
   for (const each of [data, recovery]) await mkdir(each);
   const path = join(recovery, 'seal');
@@ -121,9 +128,14 @@ test('a thief gets what is left in the recovery folder, or may be', async () => 
   await symlink('closed', join(recovery, 'closed'));
   assert.equal((await thief(join(recovery, 'closed'))).level, 'for-ever');
   await rename(path, join(recovery, 'credentials'));
+  await overwriteRow(kms.rows, 'access-key', 'AKIAFIRST', {
+    account: FIRST_ACCOUNT,
+    status: 'Active',
+    created: kms.clock.time,
+  });
   const { level: now, steps } = await thief(recovery);
-  assert.notEqual(now, away.level);
-  assert.match(steps.join(), /^Move the recovery folder/);
+  assert.equal(now, 'for-now');
+  assert.match(steps.join(), /^Move the recovery folder’s file credentials/);
 });
 
 test('the step that moves the seal also removes its copy', async () => {
