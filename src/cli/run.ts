@@ -72,9 +72,12 @@ export async function runSigned(
   // The file names the operation, so the compiler cannot relate the output to its follow-up.
   const followUp = (followUps as Readonly<Record<string, FollowUp<object>>>)[operation];
   const output = await callUnchecked<object>(data, operation, { ...input, Approval: JSON.stringify(file) });
-  if (json) printJson(output);
-  else await (followUp ?? showMembers)(output, data, path);
-  if (operation === 'PutRules' && input.First) printNotice(ROTATE_NEXT);
-  if (needsReview(file))
-    printNotice(`The action stays open until it is reviewed: lockholm custodians review ${id}`);
+  try {
+    if (json) printJson(output);
+    else await (followUp ?? showMembers)(output, data, path);
+    if (operation === 'PutRules' && input.First) printNotice(ROTATE_NEXT);
+  } finally {
+    if (needsReview(file))
+      printNotice(`The action stays open until it is reviewed: lockholm custodians review ${id}`);
+  }
 }

@@ -144,9 +144,9 @@ export const dataFolderFiles: Files = [
     { harmless: 'It opens nothing stored. To impersonate the server, a client must call the thief.' },
   ],
   [/^(?:journal|tiles|volume-captures|hsm-marks)\//, noSecret],
-  [/^(?:history|recover|unsaved-keys)\.json(?:\.\d+\.new)?$/, noSecret],
-  [/^(?:replaced|recovering)\//, 'rows'],
-  [/^(?:front-)?lock\.(?:db|db-journal|pid)$/, noSecret],
+  [/^(?:history|last-drill|recover|unsaved-keys)\.json(?:\.\d+\.new)?$/, noSecret],
+  [/^(?:replaced|recovering|drill|lockholm-drill-[^/]+)\//, 'rows'],
+  [/^(?:front-|drill-)?lock\.(?:db|db-journal|pid)$/, noSecret],
   [/^(?:VERSION|node|held|config|erasure-failed|restore\.json|later-calls\.jsonl)$/, noSecret],
 ];
 

@@ -3,11 +3,14 @@ import { spawn } from 'node:child_process';
 import { hash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, readdirSync } from 'node:fs';
-import { copyFile, mkdir, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { copyFile, mkdir, readdir, readFile, readlink, rm, symlink, writeFile } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
 import { after, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { readLastDrill } from '../../src/backup/drill-record.ts';
+import { initRepository } from '../../src/backup/repository/folder.ts';
+import { accessKeyTable } from '../../src/platform/auth/access-keys.ts';
 import { createScratch, removeAbandonedScratch } from '../../src/server/drill/scratch.ts';
 import { succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
@@ -92,6 +95,10 @@ test('a running drill keeps its copy, and a start removes the one that a power c
     await assert.rejects(createScratch(data, data, closing), /Another drill is running/);
     await removeAbandonedScratch(data);
     assert.ok(existsSync(folder));
+    await mkdir(path(`clone/${basename(folder)}`), { recursive: true });
+    await symlink(await readlink(join(data, 'drill')), path('clone/drill'));
+    await removeAbandonedScratch(path('clone'));
+    assert.deepEqual([existsSync(folder), copiesIn(path('clone'))], [true, []]);
   }
   await symlink(path('repo'), join(data, 'drill'));
   await removeAbandonedScratch(data);
@@ -124,4 +131,16 @@ test('missing content fails the drill, which names no object and changes neither
   assert.deepEqual(await readFile(path('recovery')), await readFile(path('seal')));
   assert.ok(!existsSync(path('recovery.used-by')));
   assert.deepEqual(copiesIn(data), []);
+});
+
+test('a backup whose rows a restored server would refuse fails the drill', async () => {
+  {
+    using db = new DatabaseSync(join(data, 'lockholm.db'));
+    db.prepare('DELETE FROM row WHERE tbl = ?').run(accessKeyTable.name);
+  }
+  await initRepository(path('second'), 'second');
+  await site.use('data', 'second');
+  await until(async () => (await site.status()).NewestPoint !== undefined);
+  const { stdout, stderr } = await drill('--backup', path('second'));
+  assert.match(stderr, /its rows contradict its journal/, stdout + stderr);
 });

@@ -2,9 +2,11 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdtempDisposable } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { callOperator } from '../../src/cli/operator-client.ts';
+import { collectArchive } from '../../src/cli/orders/archive.ts';
 import { DAY_MS } from '../../src/core/clock.ts';
 import { signedText } from '../../src/operator/custodians/documents.ts';
 import { s3Caller } from '../s3/s3-raw.ts';
@@ -72,6 +74,9 @@ test('orders are produced, delayed, rejected and counted, as the page says', asy
   assert.match(stderr, /Ask counsel before you publish/);
   assert.match(stdout, /cho has reviewed/);
   const onServer = () => readdirSync(join(server.data, 'orders'));
+  // The temporary folder may itself be in memory.
+  for (const [, OrderId = ''] of stdout.matchAll(/keeps its copy until: lockholm orders discard (\S+)/g))
+    await callOperator(server.data, 'DiscardOrderArchive', { OrderId });
   assert.deepEqual(onServer(), []);
 
   const run = (line: string) => lockholm(line.split(' '), { cwd, env });
@@ -92,9 +97,14 @@ test('orders are produced, delayed, rejected and counted, as the page says', asy
       assert.match((await approve('ana')).stderr, /Too few approvals/);
       const taken = join(cwd, `order-${OrderId}.tar.age`);
       writeFileSync(taken, 'kept');
-      assert.match((await approve('ben')).stderr, /already exists.*orders export/s);
+      assert.match((await approve('ben')).stderr, /custodians review.*already exists.*orders export/s);
       assert.equal(readFileSync(taken, 'utf8'), 'kept');
       assert.match((await run(`orders export ${OrderId}`)).stdout, /^age-encryption/);
+      if (process.platform === 'linux') {
+        await using memory = await mkdtempDisposable('/dev/shm/lockholm-');
+        await collectArchive(server.data, OrderId, join(memory.path, 'request.json'));
+        assert.equal(onServer().length, 1, 'the only copy is in memory');
+      }
       await run(`orders discard ${OrderId}`);
       assert.deepEqual(onServer(), []);
     },

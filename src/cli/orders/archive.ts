@@ -2,7 +2,7 @@
 
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { open, rm, writeFile } from 'node:fs/promises';
+import { open, rm, statfs, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
@@ -16,6 +16,8 @@ import { addServerOptions } from '../program.ts';
 import { progressLine, readableSize } from '../progress.ts';
 import { describeOrder, type ServerOptions, stateWords, tallyWords } from './show.ts';
 
+/** The types of tmpfs and ramfs in statfs(2). `/dev` is one of them, and often `/tmp`. */
+const IN_MEMORY = [0x01021994, 0x858458f6];
 const POLL_MS = 100;
 const POLL_MOST_MS = 2000;
 
@@ -47,6 +49,10 @@ export async function collectArchive(data: string, id: string, request: string):
     if (request === '-') return print(`To get the archive: ${byHand}`);
     await saveArchive(data, id, path);
     print(`Give ${path} to the authority, and separately its SHA-256: ${archive.Sha256}`);
+    if (IN_MEMORY.includes((await statfs(path)).type))
+      return print(
+        `A reboot erases that folder, so the server keeps its copy until: lockholm orders discard ${id}`,
+      );
   } catch (error) {
     throw new Failure(
       `${messageOf(error)}\nThe request has run. To get its archive: ${byHand}`,

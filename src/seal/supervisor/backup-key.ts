@@ -8,10 +8,16 @@ import { ServerSeal } from './server-seal.ts';
 
 export type FindShares = (state: SealState) => Promise<readonly string[]>;
 
-/** Tries the file slot, the programs, and then the decrypted shares that `findShares` returns. The seal may stay closed. */
-export async function tryToOpen(settings: Settings, findShares: FindShares): Promise<ServerSeal> {
-  // There is no data folder yet, so a refused PIN is recorded beside the seal.
-  const seal = new ServerSeal(settings.seal, () => ({ ...settings, data: dirname(settings.seal) }));
+/**
+ * Tries the file slot, the programs, and then the decrypted shares that `findShares` returns. The seal may stay closed.
+ * A refused PIN is recorded in `data`. Before a restore there is no data folder, so the default is beside the seal.
+ */
+export async function tryToOpen(
+  settings: Settings,
+  findShares: FindShares,
+  data = dirname(settings.seal),
+): Promise<ServerSeal> {
+  const seal = new ServerSeal(settings.seal, () => ({ ...settings, data }));
   if (!seal.isOpen) await seal.tryPrograms();
   for (const share of seal.isOpen ? [] : await findShares(seal.describe()))
     if (!seal.isOpen) await seal.call({ call: 'share', share });
@@ -23,8 +29,9 @@ export async function requireOpenSeal(
   settings: Settings,
   findShares: FindShares,
   need: string,
+  data?: string,
 ): Promise<ServerSeal> {
-  const seal = await tryToOpen(settings, findShares);
+  const seal = await tryToOpen(settings, findShares, data);
   if (seal.isOpen) return seal;
   const slots = seal.describe().Slots.map((slot) => {
     const problem = slot.Kind === 'quorum' ? 'name the file of each with --share' : slot.Problem;

@@ -66,12 +66,19 @@ class Counter {
 
 /** Reads everything that a restored front has. It reports the counts so far, and at last the complete ones. */
 export async function readAll(front: ServingFront, report: Report): Promise<void> {
+  await requireCurrentRows(front);
   const counter = new Counter(report);
   await openKeys(front, counter);
   const keys = new OrderKeys(await front.host.use(kmsService), front.clock);
   for (const { definition, started } of front.host.running)
     for (const type of definition.resources) await readResources(front, { type, started, keys }, counter);
   report(counter.counts, true);
+}
+
+/** A server that refuses its rows still starts and decrypts, but does not serve the tenants who need them. */
+async function requireCurrentRows({ freshRows }: ServingFront): Promise<void> {
+  if (freshRows.mode === 'held' || (await freshRows.compare()).length > 0)
+    throw new Error('its rows contradict its journal. On the live server, run: lockholm admin rows check');
 }
 
 /** Re-encrypting a token authenticates it, whatever the kind and state of its key. The result is not stored. */

@@ -21,8 +21,11 @@ import { frontProgram } from '../serve.ts';
 import { startSupervisor } from '../supervisor.ts';
 import { createScratch } from './scratch.ts';
 
-/** The scratch folder may share its disk with the live server. The drill leaves it a tenth, or this if that is less. */
-const RESERVED_BYTES = 2048 * MIB;
+/**
+ * The scratch folder may share its disk with the live server. The drill leaves it a tenth, or this if that is less.
+ * Below half as much, the server removes deleted content without waiting for its backup.
+ */
+const RESERVED_BYTES = 4096 * MIB;
 
 interface Drill extends DrillOptions {
   readonly settings: Settings;
@@ -38,10 +41,11 @@ export async function runDrill(settings: Settings, options: DrillOptions): Promi
     throw new Error(
       'No backup repository is set. Name the server’s settings with --config, or give --backup.',
     );
-  const seal = await requireOpenSeal(settings, options.findShares, 'A drill decrypts the backup');
+  const { path: data } = await openDataFolder(settings.data);
+  // The drill shares the server's record of a refused PIN, or repeated drills would lock the server's device.
+  const seal = await requireOpenSeal(settings, options.findShares, 'A drill decrypts the backup', data);
   // A front that starts with such a seal would complete the rotation, and rewrite the file.
   if (seal.isRotating) throw new Error('The seal is being rotated. Repeat the drill when that is complete.');
-  const { path: data } = await openDataFolder(settings.data);
   await using closing = new AsyncDisposableStack();
   const scratch = await createScratch(data, options.scratch ?? data, closing);
   const record = (passed: boolean, unproved: number) =>

@@ -8,7 +8,7 @@ import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { lstat, mkdir, readlink, rm, symlink } from 'node:fs/promises';
-import { basename, join } from 'node:path';
+import { basename, join, resolve } from 'node:path';
 import { lockDataFolder } from '../../platform/database/data-lock.ts';
 import { DataFolderError } from '../../platform/files/data-folder.ts';
 import { syncFolder } from '../../platform/files/durable-file.ts';
@@ -39,7 +39,8 @@ export async function createScratch(data: string, parent: string, closing: Async
   await once(cleaner, 'spawn');
   closing.defer(() => void cleaner.kill('SIGKILL'));
   closing.defer(() => removeScratch(data));
-  await symlink(folder, linkPath(data));
+  // If the data folder is moved or copied, a relative link still leads to the copy in it, and to no other.
+  await symlink(parent === data ? basename(folder) : folder, linkPath(data));
   await syncFolder(data);
   await mkdir(folder, { mode: 0o700 });
   return folder;
@@ -60,6 +61,7 @@ const tryLock = (data: string) =>
 async function removeScratch(data: string): Promise<void> {
   if (!(await hasLink(data))) return;
   const folder = await readlink(linkPath(data));
-  if (basename(folder).startsWith(PREFIX)) await rm(folder, { recursive: true, force: true, maxRetries: 5 });
+  if (basename(folder).startsWith(PREFIX))
+    await rm(resolve(data, folder), { recursive: true, force: true, maxRetries: 5 });
   await rm(linkPath(data));
 }
