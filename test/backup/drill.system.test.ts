@@ -139,7 +139,7 @@ test('a backup whose rows a restored server would refuse fails the drill', async
     db.prepare('DELETE FROM row WHERE tbl = ?').run(accessKeyTable.name);
   }
   await initRepository(path('second'), 'second');
-  await site.use('data', 'second');
+  await site.use('data', 'second', { refusesRows: true });
   await until(async () => (await site.status()).NewestPoint !== undefined);
   const { stdout, stderr } = await drill('--backup', path('second'));
   assert.match(stderr, /its rows contradict its journal/, stdout + stderr);

@@ -2,11 +2,12 @@
 
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { open, rm, statfs, writeFile } from 'node:fs/promises';
+import { open, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { messageOf } from '../../core/errors.ts';
+import { isInMemory } from '../../platform/files/disks.ts';
 import { syncFolder } from '../../platform/files/durable-file.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { parseOrderArgument } from '../id-arguments.ts';
@@ -16,8 +17,6 @@ import { addServerOptions } from '../program.ts';
 import { progressLine, readableSize } from '../progress.ts';
 import { describeOrder, type ServerOptions, stateWords, tallyWords } from './show.ts';
 
-/** The types of tmpfs and ramfs in statfs(2). `/dev` is one of them, and often `/tmp`. */
-const IN_MEMORY = [0x01021994, 0x858458f6];
 const POLL_MS = 100;
 const POLL_MOST_MS = 2000;
 
@@ -49,7 +48,7 @@ export async function collectArchive(data: string, id: string, request: string):
     if (request === '-') return print(`To get the archive: ${byHand}`);
     await saveArchive(data, id, path);
     print(`Give ${path} to the authority, and separately its SHA-256: ${archive.Sha256}`);
-    if (IN_MEMORY.includes((await statfs(path)).type))
+    if (isInMemory(path))
       return print(
         `A reboot erases that folder, so the server keeps its copy until: lockholm orders discard ${id}`,
       );
