@@ -9,11 +9,15 @@ const migrations = ['sqlite', 'postgres'].map((store) => join('platform', 'datab
 /**
  * Returns the path of the built `lockholm`. Each build uses its own temporary folder, so concurrent ones do not mix.
  */
-export const build = async (folder = inRoot('dist'), frontModule = '') => {
+export const build = async (folder = inRoot('dist'), frontModule = '', sourcemap = '') => {
   const made = `${folder}.${process.pid}`;
-  const { code, output } = await run(pinnedNode, [inRoot('tools', 'bundle.mjs'), made, frontModule], {
-    capture: true,
-  });
+  const { code, output } = await run(
+    pinnedNode,
+    [inRoot('tools', 'bundle.mjs'), made, frontModule, sourcemap],
+    {
+      capture: true,
+    },
+  );
   if (code !== 0) throw new Failure(output);
   for (const each of migrations) cpSync(inRoot('src', each), join(made, each), { recursive: true });
   chmodSync(join(made, 'main.js'), 0o755);

@@ -1,19 +1,20 @@
 /**
- * node tools/bundle.mjs <folder> [module]: bundles each program of src/ with its libraries. Common modules go to `shared/`.
+ * node tools/bundle.mjs <folder> [module] [sourcemap]: bundles each program of src/ with its libraries. Common modules go to `shared/`.
  * Unbundled, a server spends most of its startup time loading a thousand modules. Tests name a module to add to the front.
+ * Coverage names a kind of source map, as in Rolldown's option.
  */
 import { basename } from 'node:path';
 import { rolldown } from 'rolldown';
 import { programs } from '../src/core/program-file.ts';
 import { inRoot } from './project.mjs';
 
-const [dir, frontModule] = process.argv.slice(2);
+const [dir, frontModule, sourcemap] = process.argv.slice(2);
 
 const addToFront = {
   name: 'add-to-front',
   transform: {
     filter: { id: /src\/server\/front\.ts$/ },
-    handler: (code) => `${code}\nimport ${JSON.stringify(frontModule)};`,
+    handler: (code) => ({ map: null, code: `${code}\nimport ${JSON.stringify(frontModule)};` }),
   },
 };
 
@@ -56,6 +57,7 @@ const bundle = async (names, codeSplitting) => {
     entryFileNames: '[name].js',
     chunkFileNames: 'shared/[name].js',
     codeSplitting,
+    sourcemap: sourcemap || false,
   });
 };
 

@@ -1,0 +1,87 @@
+/** The parts of `npm run coverage` and `npm run mutate` that decide their numbers. */
+import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import { copyFileSync, globSync, mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'node:test';
+
+const tool = (name: string) => join(import.meta.dirname, '..', '..', 'tools', 'coverage', name);
+const { findPoints } = await import(tool('source.mjs'));
+const { createReducer } = await import(tool('counts.mjs'));
+const { applyMutant, drawSample, findMutants, judge } = await import(tool('mutants.mjs'));
+
+type Point = { kind: string; start: number; end: number; minus?: { start: number } };
+
+test('a killed grandchild without an environment reports exactly the branches that it took', () => {
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'lockholm-probe-'));
+  const file = (name: string) => join(folder.path, name);
+  const text = `// Offsets count characters, not bytes: ≠ ≠ ≠
+    const unused = (a) => (a ? 'x' : 'y');
+    function f(a) { if (a < 0) throw 1; if (a > 0) return a > 5 ? 'big' : 'small'; }
+    f(1);
+    process.kill(process.pid, 'SIGKILL');`;
+  writeFileSync(file('child.mjs'), text);
+  writeFileSync(file('settings.json'), JSON.stringify({ prefixes: ['file:'] }));
+  copyFileSync(tool('probe.cjs'), file('probe.cjs'));
+  const parent = `child_process.spawn(process.execPath, ['child.mjs'], { env: {} })`;
+  // Through a shell, this process gets no second probe under `npm run coverage`.
+  spawnSync('sh', ['-c', '"$0" --require ./probe.cjs -e "$1"', process.execPath, parent], {
+    cwd: folder.path,
+  });
+  const sites = findPoints(text)
+    .filter(({ kind }: Point) => kind === 'branch')
+    .map(({ start, end, minus }: Point) => ({
+      at: start,
+      minus: minus?.start,
+      name: `${minus ? 'else of ' : ''}${text.slice(start, end)}`,
+    }));
+  const taken = globSync(file('*.counts'))
+    .flatMap((path) => JSON.parse(readFileSync(path, 'utf8')))
+    .filter(({ url }) => url.endsWith('child.mjs'))
+    .flatMap(({ functions }) => createReducer(text, sites)(functions))
+    .map(({ name }) => name);
+  assert.deepEqual(taken, ['else of if (a < 0) throw 1;', "return a > 5 ? 'big' : 'small';", "'small'"]);
+});
+
+test('mutants remove refusals, guards, checks and syncs, and nothing else', () => {
+  const inFunction = (body: string) => `async function f() { ${body} }`;
+  for (const [before = '', ...after] of [
+    ['if (a) throw e;', 'if (a) ;'],
+    ['if (a || b) return;', 'if ((a || b) && false) return;'],
+    ['if (a) return; else b();', 'if (!(a)) return; else b();'],
+    ['requireOwner(a);', ';'],
+    ['await file?.datasync();', ';'],
+    ['if (a) checkpoint(); rmSync(a);'],
+  ]) {
+    const text = inFunction(before);
+    assert.deepEqual(
+      findMutants(text).map((mutant: unknown) => applyMutant(text, mutant)),
+      after.map(inFunction),
+    );
+  }
+});
+
+test('the seed decides the sample', () => {
+  const draw = (seed: number) => drawSample([['a.ts', 'throw e;'.repeat(50)]], 5, seed).mutants;
+  assert.equal(draw(1).length, 5);
+  assert.deepEqual(draw(1), draw(1));
+  assert.notDeepEqual(draw(1), draw(2));
+});
+
+for (const [outcomes, isSound, expected, expectedRuns] of [
+  [[], true, 'not reached', 0],
+  [['passed', 'passed'], true, 'survived', 2],
+  [['failed', 'passed'], true, 'caught', 1],
+  [['failed', 'passed'], false, 'gave up', 2],
+  [['timed out'], true, 'gave up', 1],
+  [['passed', 'passed', 'failed'], true, 'gave up', 2],
+] as const) {
+  test(`with time for two, ${isSound ? 'sound' : 'broken'} tests [${outcomes}] mean "${expected}"`, async () => {
+    let runs = 0;
+    const runMutated = () => ({ outcome: outcomes[runs++], seconds: 1 });
+    const tests = outcomes.map(() => ({ test: 'a.test.ts' }));
+    const { verdict } = await judge(tests, 2, { runMutated, passesUnchanged: () => isSound });
+    assert.deepEqual([verdict, runs], [expected, expectedRuns]);
+  });
+}

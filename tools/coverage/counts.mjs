@@ -1,0 +1,77 @@
+/** Reduces V8's counts, for source files and for bundles, to the points of src/ that were reached. */
+import { relative } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { eachMapping, TraceMap } from '@jridgewell/trace-mapping';
+import { root } from '../project.mjs';
+import { cached, isFunction, lineStarts, pointsOf, textOf, walk } from './source.mjs';
+
+const pathOf = (url) => relative(root, fileURLToPath(url));
+
+/** Returns, for each source file in a bundle, a map from its offsets to those of the bundle. */
+function readSourceMap(url) {
+  const sources = new Map();
+  const text = textOf(`${pathOf(url)}.map`);
+  if (text === '') return sources;
+  const bundleLines = lineStarts(textOf(pathOf(url)));
+  const open = cached((source) => {
+    const path = source?.endsWith('.ts') ? pathOf(source) : '';
+    if (!path.startsWith('src/')) return undefined;
+    return { lines: lineStarts(textOf(path)), offsets: sources.getOrInsert(path, new Map()) };
+  });
+  eachMapping(new TraceMap(text, url), (mapping) => {
+    const file = open(mapping.source);
+    file?.offsets.getOrInsert(
+      file.lines[mapping.originalLine - 1] + mapping.originalColumn,
+      bundleLines[mapping.generatedLine - 1] + mapping.generatedColumn,
+    );
+  });
+  return sources;
+}
+
+/** Returns the offset of a span in its script, or undefined if the bundler dropped it. */
+function locate({ start, end }, offsets) {
+  if (!offsets) return start;
+  for (let at = start; at < end; at++) if (offsets.has(at)) return offsets.get(at);
+  return undefined;
+}
+
+/** Returns a function that selects the reached sites from V8's functions. A site is `{ at, minus }`, in offsets of `text`. */
+export function createReducer(text, sites) {
+  const bodies = [];
+  if (sites.length > 0)
+    walk(text, (node) => isFunction(node) && bodies.push({ start: node.body.start, end: node.end }));
+  // V8 omits functions that did not run. A site must not inherit the count of the code around its function.
+  const ownerEnds = new Uint32Array(text.length);
+  for (const { start, end } of bodies) ownerEnds.fill(end, start, end);
+  const byOwner = Map.groupBy(sites, ({ at }) => ownerEnds[at]);
+  return (functions) => {
+    const byEnd = Map.groupBy(functions, ({ ranges }) => ranges[0].endOffset);
+    return [[0, functions], ...byEnd].flatMap(([end, owners]) => {
+      const ranges = owners.flatMap((owner) => owner.ranges);
+      const count = (at) =>
+        ranges.findLast((range) => range.startOffset <= at && at < range.endOffset)?.count ?? 0;
+      return (byOwner.get(end) ?? []).filter(({ at, minus }) => count(at) > count(minus));
+    });
+  };
+}
+
+const reducerOf = cached((url) => {
+  const script = pathOf(url);
+  const sources = script.endsWith('.ts') ? [[script]] : [...readSourceMap(url)];
+  const sites = sources.flatMap(([path, offsets]) =>
+    pointsOf(path).map((point, index) => ({
+      path,
+      index,
+      at: locate(point, offsets),
+      minus: point.minus && locate(point.minus, offsets),
+    })),
+  );
+  return createReducer(textOf(script), sites);
+});
+
+/** Adds one of the probe's files to `reached`, which maps each source file to the indexes of its points. */
+export function addCounts(reached, scripts) {
+  for (const { url, functions } of scripts)
+    for (const { path, index } of reducerOf(url)(functions))
+      reached.getOrInsertComputed(path, () => new Set()).add(index);
+}

@@ -1,0 +1,127 @@
+/**
+ * Records V8's coverage of one process or thread, and adds itself to those that it starts. Each test file gets a copy
+ * in a folder of its own, to which the copy writes. Nothing in src/ or in a build refers to it.
+ *
+ * NODE_V8_COVERAGE is not enough: it records nothing in the sandbox or in a killed process, and it writes the counts
+ * of every library.
+ */
+const childProcess = require('node:child_process');
+const { hash, randomUUID } = require('node:crypto');
+const { existsSync, readFileSync, renameSync, rmSync, writeFileSync } = require('node:fs');
+const { Session } = require('node:inspector');
+const { registerHooks, syncBuiltinESMExports } = require('node:module');
+const threads = require('node:worker_threads');
+const { prefixes, stripped } = require('./settings.json');
+
+/** A thread is terminated without notice, so it saves more often. */
+const SAVE_MS = threads.isMainThread ? 3000 : 250;
+const KILL_DELAY_MS = 1000;
+const preload = `--require=${__filename}`;
+const sandboxGrants = [
+  '--allow-inspector',
+  '--disable-warning=SecurityWarning',
+  `--allow-fs-read=${__dirname}`,
+  `--allow-fs-write=${__dirname}`,
+];
+const readyFile = (pid) => `${__dirname}/${pid}.ready`;
+const kill = process.kill.bind(process);
+
+const session = new Session();
+session.connect();
+session.post('Profiler.enable');
+session.post('Profiler.startPreciseCoverage', { callCount: true, detailed: true });
+
+function write(path, text) {
+  try {
+    writeFileSync(`${path}.part`, text);
+    renameSync(`${path}.part`, path);
+  } catch {
+    // Some tests exhaust descriptors or limit file sizes. Losing counts is better than crashing their programs.
+  }
+}
+
+/** Writes the counts since the last call. */
+function save() {
+  session.post('Profiler.takePreciseCoverage', (_error, answer) => {
+    const scripts = answer?.result.filter(({ url }) => prefixes.some((prefix) => url.startsWith(prefix)));
+    if (scripts?.length) write(`${__dirname}/${randomUUID()}.counts`, JSON.stringify(scripts));
+  });
+}
+
+/** Asks a process to save before a signal ends it, and waits briefly for it to do so. */
+function saveBefore(pid, signal = 'SIGTERM') {
+  if (signal !== 'SIGKILL' && signal !== 'SIGTERM') return;
+  if (pid === process.pid) return save();
+  try {
+    rmSync(readyFile(pid));
+    kill(pid, 'SIGURG');
+  } catch {
+    return; // The process has no probe, or has ended.
+  }
+  const cell = new Int32Array(new SharedArrayBuffer(4));
+  for (let ms = 0; ms < KILL_DELAY_MS && !existsSync(readyFile(pid)); ms += 5) Atomics.wait(cell, 0, 0, 5);
+}
+
+function watchKills() {
+  write(readyFile(process.pid), '');
+  process.on('exit', () => rmSync(readyFile(process.pid), { force: true }));
+  process.on('SIGURG', () => {
+    save();
+    write(readyFile(process.pid), '');
+  });
+  process.kill = (pid, signal) => {
+    saveBefore(Math.abs(pid), signal);
+    return kill(pid, signal);
+  };
+  const { prototype } = childProcess.ChildProcess;
+  const killChild = prototype.kill;
+  prototype.kill = function (signal) {
+    saveBefore(this.pid, signal);
+    return killChild.call(this, signal);
+  };
+}
+
+/** Returns Node's flags for a child. Programs that test the sandbox itself run unchanged. */
+function flagsFor(args) {
+  if (!args.includes('--permission')) return [preload];
+  return args.some((arg) => /\/(?:engine|hsm)\/main\.[jt]s$/.test(arg)) ? [...sandboxGrants, preload] : [];
+}
+
+function followChildren() {
+  const { prototype } = childProcess.ChildProcess;
+  const { spawn } = prototype;
+  prototype.spawn = function (options) {
+    if (options.file === process.execPath) options.args.splice(1, 0, ...flagsFor(options.args));
+    // Another program, such as a shell, may start Node in turn.
+    else options.envPairs.push(`NODE_OPTIONS=${preload}`);
+    return spawn.call(this, options);
+  };
+  for (const name of ['spawnSync', 'execFileSync']) {
+    const start = childProcess[name];
+    childProcess[name] = (file, args, options) =>
+      start(file, file === process.execPath ? [...flagsFor(args), ...args] : args, options);
+  }
+  threads.Worker = class extends threads.Worker {
+    constructor(file, options) {
+      super(file, options?.execArgv ? { ...options, execArgv: [preload, ...options.execArgv] } : options);
+    }
+  };
+  syncBuiltinESMExports();
+}
+
+/** Code from Node's compile cache has no counters, so that cache is off. This one saves stripping the types. */
+function load(url, context, next) {
+  if (!url.startsWith('file:') || !url.endsWith('.ts')) return next(url, context);
+  const path = `${stripped}/${hash('sha1', readFileSync(new URL(url)))}`;
+  if (!existsSync(path)) return next(url, context);
+  return { format: 'module', source: readFileSync(path, 'utf8'), shortCircuit: true };
+}
+
+if (process.env.NODE_OPTIONS === preload) delete process.env.NODE_OPTIONS;
+setInterval(save, SAVE_MS).unref();
+process.on('exit', save);
+if (threads.isMainThread) watchKills();
+if (!process.permission) {
+  followChildren();
+  if (process.argv[1]?.endsWith('.ts')) registerHooks({ load });
+}

@@ -1,0 +1,40 @@
+/** The stored coverage of each test file. Hashes show whether the test or the source has changed since. */
+import { existsSync, globSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { inRoot } from '../project.mjs';
+import { hashOf } from './source.mjs';
+
+const resultFile = (test) => inRoot('coverage', 'results', `${test}.json`);
+
+/** Returns the files of both tiers. House rules are left out, because they judge the source's text. */
+export const listTests = () => globSync('test/**/*.test.ts', { exclude: ['test/house/*'] }).sort();
+
+/** Stores the outcome of a test file and the points that it reached. */
+export function writeResult(test, { outcome, seconds, output }, reached) {
+  const sources = Object.fromEntries(
+    [...reached].map(([path, points]) => [path, { hash: hashOf(path), points: [...points] }]),
+  );
+  const file = resultFile(test);
+  mkdirSync(dirname(file), { recursive: true });
+  writeFileSync(file.replace(/json$/, 'log'), output);
+  writeFileSync(`${file}.part`, JSON.stringify({ test, hash: hashOf(test), outcome, seconds, sources }));
+  renameSync(`${file}.part`, file);
+}
+
+/** Returns the results of the test files that have one. */
+export const readResults = () =>
+  listTests()
+    .map(resultFile)
+    .filter((file) => existsSync(file))
+    .map((file) => JSON.parse(readFileSync(file, 'utf8')));
+
+/** Returns whether the test file and all source that it reached are unchanged. */
+export const isCurrent = ({ test, hash, sources }) =>
+  hash === hashOf(test) && Object.entries(sources).every(([path, source]) => source.hash === hashOf(path));
+
+/** Describes how complete the results are. */
+export function describeResults(results) {
+  const failed = results.filter(({ outcome }) => outcome !== 'passed').length;
+  const stale = results.filter((result) => !isCurrent(result)).length;
+  return `Coverage of ${results.length} of ${listTests().length} test files; ${failed} failed, ${stale} out of date.`;
+}

@@ -1,0 +1,76 @@
+/** Finds the statements, functions and branches of source files. */
+import { hash } from 'node:crypto';
+import { existsSync, globSync, readFileSync } from 'node:fs';
+import { parseAst } from 'rolldown/parseAst';
+import { inRoot } from '../project.mjs';
+
+/** The folders that decide access or keep data. */
+export const criticalFolders = [
+  'src/backup',
+  'src/custody/rules',
+  'src/engine',
+  'src/hsm',
+  'src/log',
+  'src/operator/custodians',
+  'src/orders',
+  'src/platform/auth',
+  'src/platform/database',
+  'src/seal',
+  'src/volume-host/store',
+];
+
+export const isWithin = (path, folder) => `${path}/`.startsWith(`${folder}/`);
+export const isFunction = ({ type, body }) => /Function(?:Declaration|Expression)$/.test(type) && !!body;
+export const listSources = () => globSync('src/**/*.ts').sort();
+
+/** Wraps a function of one argument so that it computes each result once. */
+export function cached(compute) {
+  const results = new Map();
+  return (key) => results.getOrInsertComputed(key, compute);
+}
+
+export const textOf = cached((path) => (existsSync(inRoot(path)) ? readFileSync(inRoot(path), 'utf8') : ''));
+export const hashOf = cached((path) => hash('sha1', textOf(path)));
+export const lineStarts = (text) => [0, ...text.matchAll(/\n/g).map(({ index }) => index + 1)];
+
+/** Calls `visit` with each node of the syntax tree, parents first. */
+export function walk(text, visit) {
+  const descend = (node) => {
+    if (node === null || typeof node !== 'object') return;
+    if (node.type) visit(node);
+    for (const child of Object.values(node)) descend(child);
+  };
+  descend(parseAst(text, { lang: 'ts' }));
+}
+
+const STATEMENT =
+  /^(?:(?:Expression|If|Return|Throw|Break|Continue|Switch|While|For\w*)Statement|VariableDeclarator)$/;
+
+function armsOf(node) {
+  if (node.type === 'LogicalExpression') return [node.right];
+  if (node.type === 'CatchClause') return [node.body];
+  if (node.type === 'SwitchCase') return node.consequent.slice(0, 1);
+  return [node.consequent, node.alternate].filter(Boolean);
+}
+
+/**
+ * Returns the points to measure, as `{ kind, start, end }`. A missing `else` has no text: it was taken if the `if` ran
+ * more often than its first arm, which is the span `minus`.
+ */
+export function findPoints(text) {
+  const points = [];
+  const span = (node) => {
+    const { start, end } = (node.type === 'BlockStatement' && node.body[0]) || node;
+    return { start, end };
+  };
+  walk(text, (node) => {
+    if (STATEMENT.test(node.type)) points.push({ kind: 'statement', ...span(node) });
+    if (isFunction(node)) points.push({ kind: 'function', ...span(node.body) });
+    for (const arm of armsOf(node)) points.push({ kind: 'branch', ...span(arm) });
+    if (node.type === 'IfStatement' && !node.alternate)
+      points.push({ kind: 'branch', ...span(node), minus: span(node.consequent) });
+  });
+  return points;
+}
+
+export const pointsOf = cached((path) => findPoints(textOf(path)));
