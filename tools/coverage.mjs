@@ -69,10 +69,10 @@ function createInbox() {
 
 async function measure(test, program) {
   const inbox = createInbox();
-  const reached = new Map();
+  const totals = new Map();
   const reduce = () => {
     for (const file of globSync(join(inbox, '*.counts'))) {
-      addCounts(reached, JSON.parse(readFileSync(file, 'utf8')));
+      addCounts(totals, JSON.parse(readFileSync(file, 'utf8')));
       rmSync(file);
     }
   };
@@ -84,7 +84,7 @@ async function measure(test, program) {
   });
   clearInterval(timer);
   reduce();
-  writeResult(test, result, reached);
+  writeResult(test, result, totals);
   return result;
 }
 

@@ -8,10 +8,10 @@ import { test } from 'node:test';
 
 const tool = (name: string) => join(import.meta.dirname, '..', '..', 'tools', 'coverage', name);
 const { findPoints } = await import(tool('source.mjs'));
-const { createReducer } = await import(tool('counts.mjs'));
+const { createReducer, selectReached } = await import(tool('counts.mjs'));
 const { applyMutant, drawSample, findMutants, judge } = await import(tool('mutants.mjs'));
 
-type Point = { kind: string; start: number; end: number; minus?: { start: number } };
+type Point = { kind: string; start: number; end: number; minus?: number };
 
 test('a killed grandchild without an environment reports exactly the branches that it took', () => {
   using folder = mkdtempDisposableSync(join(tmpdir(), 'lockholm-probe-'));
@@ -19,7 +19,8 @@ test('a killed grandchild without an environment reports exactly the branches th
   const text = `// Offsets count characters, not bytes: ≠ ≠ ≠
     const unused = (a) => (a ? 'x' : 'y');
     function f(a) { if (a < 0) throw 1; if (a > 0) return a > 5 ? 'big' : 'small'; }
-    f(1);
+    function g(a) { if (a) return; const b = a ? 1 : 2; if (b) throw 2; }
+    f(1), g(1);
     process.kill(process.pid, 'SIGKILL');`;
   writeFileSync(file('child.mjs'), text);
   writeFileSync(file('settings.json'), JSON.stringify({ prefixes: ['file:'] }));
@@ -29,19 +30,25 @@ test('a killed grandchild without an environment reports exactly the branches th
   spawnSync('sh', ['-c', '"$0" --require ./probe.cjs -e "$1"', process.execPath, parent], {
     cwd: folder.path,
   });
-  const sites = findPoints(text)
-    .filter(({ kind }: Point) => kind === 'branch')
-    .map(({ start, end, minus }: Point) => ({
-      at: start,
-      minus: minus?.start,
-      name: `${minus ? 'else of ' : ''}${text.slice(start, end)}`,
-    }));
-  const taken = globSync(file('*.counts'))
-    .flatMap((path) => JSON.parse(readFileSync(path, 'utf8')))
-    .filter(({ url }) => url.endsWith('child.mjs'))
-    .flatMap(({ functions }) => createReducer(text, sites)(functions))
-    .map(({ name }) => name);
-  assert.deepEqual(taken, ['else of if (a < 0) throw 1;', "return a > 5 ? 'big' : 'small';", "'small'"]);
+  const points: Point[] = findPoints(text);
+  const reduce = createReducer(
+    text,
+    points.map(({ start }, index) => ({ at: start, index })),
+  );
+  const counts: number[] = [];
+  const scripts = globSync(file('*.counts')).flatMap((path) => JSON.parse(readFileSync(path, 'utf8')));
+  for (const { functions } of scripts.filter(({ url }) => url.endsWith('child.mjs')))
+    for (const [{ index }, count] of reduce(functions)) counts[index] = (counts[index] ?? 0) + count;
+  const reached = selectReached(points, counts);
+  const taken = points
+    .filter(({ kind }, index) => kind === 'branch' && reached.includes(index))
+    .map(({ start, end, minus }) => `${minus ? 'else of ' : ''}${text.slice(start, end)}`);
+  assert.deepEqual(taken, [
+    'else of if (a < 0) throw 1;',
+    "return a > 5 ? 'big' : 'small';",
+    "'small'",
+    'return;',
+  ]);
 });
 
 test('mutants remove refusals, guards, checks and syncs, and nothing else', () => {

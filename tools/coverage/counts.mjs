@@ -35,7 +35,7 @@ function locate({ start, end }, offsets) {
   return undefined;
 }
 
-/** Returns a function that selects the reached sites from V8's functions. A site is `{ at, minus }`, in offsets of `text`. */
+/** Returns a function from V8's functions to pairs of a site and its count. A site has an offset `at` in `text`. */
 export function createReducer(text, sites) {
   const bodies = [];
   if (sites.length > 0)
@@ -50,7 +50,7 @@ export function createReducer(text, sites) {
       const ranges = owners.flatMap((owner) => owner.ranges);
       const count = (at) =>
         ranges.findLast((range) => range.startOffset <= at && at < range.endOffset)?.count ?? 0;
-      return (byOwner.get(end) ?? []).filter(({ at, minus }) => count(at) > count(minus));
+      return (byOwner.get(end) ?? []).map((site) => [site, count(site.at)]);
     });
   };
 }
@@ -58,20 +58,32 @@ export function createReducer(text, sites) {
 const reducerOf = cached((url) => {
   const script = pathOf(url);
   const sources = script.endsWith('.ts') ? [[script]] : [...readSourceMap(url)];
-  const sites = sources.flatMap(([path, offsets]) =>
-    pointsOf(path).map((point, index) => ({
-      path,
-      index,
-      at: locate(point, offsets),
-      minus: point.minus && locate(point.minus, offsets),
-    })),
-  );
+  const sites = sources.flatMap(([path, offsets]) => {
+    const located = [];
+    // A statement that the bundler dropped, such as an inlined constant, counts as the one before it.
+    for (const point of pointsOf(path)) located.push(locate(point, offsets) ?? located[point.after]);
+    return located.map((at, index) => ({ path, index, at }));
+  });
   return createReducer(textOf(script), sites);
 });
 
-/** Adds one of the probe's files to `reached`, which maps each source file to the indexes of its points. */
-export function addCounts(reached, scripts) {
+/** Adds one of the probe's files to `totals`, which maps each source file to the counts of its points. */
+export function addCounts(totals, scripts) {
   for (const { url, functions } of scripts)
-    for (const { path, index } of reducerOf(url)(functions))
-      reached.getOrInsertComputed(path, () => new Set()).add(index);
+    for (const [{ path, index }, count] of reducerOf(url)(functions)) {
+      const counts = totals.getOrInsert(path, []);
+      counts[index] = (counts[index] ?? 0) + count;
+    }
+}
+
+/**
+ * Returns the indexes of the points that were reached. After an early return, V8 lowers the count only as far as the
+ * next `?` or `&&`, and reports the rest of the block as run. So each count is limited to that of the statement before.
+ */
+export function selectReached(points, counts) {
+  const limited = [];
+  for (const [index, { after, minus }] of points.entries())
+    if (index in counts)
+      limited[index] = Math.min(counts[index], limited[after] ?? Infinity) - (limited[minus] ?? 0);
+  return limited.flatMap((count, index) => (count > 0 ? [index] : []));
 }

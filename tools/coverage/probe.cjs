@@ -81,9 +81,10 @@ function watchKills() {
   };
 }
 
-/** Returns Node's flags for a child. Programs that test the sandbox itself run unchanged. */
+/** Returns Node's flags for a child. Tests of the sandbox itself get it as it is shipped. */
 function flagsFor(args) {
   if (!args.includes('--permission')) return [preload];
+  if (process.argv[1]?.endsWith('/sandbox.test.ts')) return [];
   return args.some((arg) => /\/(?:engine|hsm)\/main\.[jt]s$/.test(arg)) ? [...sandboxGrants, preload] : [];
 }
 
@@ -121,7 +122,10 @@ if (process.env.NODE_OPTIONS === preload) delete process.env.NODE_OPTIONS;
 setInterval(save, SAVE_MS).unref();
 process.on('exit', save);
 if (threads.isMainThread) watchKills();
-if (!process.permission) {
+if (process.permission) {
+  // Engines and HSMs drop their file access once loaded, but the probe must still write to its folder.
+  process.permission.drop = () => undefined;
+} else {
   followChildren();
   if (process.argv[1]?.endsWith('.ts')) registerHooks({ load });
 }

@@ -2,7 +2,8 @@
 import { existsSync, globSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { inRoot } from '../project.mjs';
-import { hashOf } from './source.mjs';
+import { selectReached } from './counts.mjs';
+import { hashOf, pointsOf } from './source.mjs';
 
 const resultFile = (test) => inRoot('coverage', 'results', `${test}.json`);
 
@@ -10,9 +11,12 @@ const resultFile = (test) => inRoot('coverage', 'results', `${test}.json`);
 export const listTests = () => globSync('test/**/*.test.ts', { exclude: ['test/house/*'] }).sort();
 
 /** Stores the outcome of a test file and the points that it reached. */
-export function writeResult(test, { outcome, seconds, output }, reached) {
+export function writeResult(test, { outcome, seconds, output }, totals) {
   const sources = Object.fromEntries(
-    [...reached].map(([path, points]) => [path, { hash: hashOf(path), points: [...points] }]),
+    [...totals].map(([path, counts]) => [
+      path,
+      { hash: hashOf(path), points: selectReached(pointsOf(path), counts) },
+    ]),
   );
   const file = resultFile(test);
   mkdirSync(dirname(file), { recursive: true });

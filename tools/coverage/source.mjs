@@ -44,7 +44,7 @@ export function walk(text, visit) {
 }
 
 const STATEMENT =
-  /^(?:(?:Expression|If|Return|Throw|Break|Continue|Switch|While|For\w*)Statement|VariableDeclarator)$/;
+  /^(?:(?:Expression|If|Return|Throw|Break|Continue|Switch|Try|While|For\w*)Statement|VariableDeclaration)$/;
 
 function armsOf(node) {
   if (node.type === 'LogicalExpression') return [node.right];
@@ -54,21 +54,30 @@ function armsOf(node) {
 }
 
 /**
- * Returns the points to measure, as `{ kind, start, end }`. A missing `else` has no text: it was taken if the `if` ran
- * more often than its first arm, which is the span `minus`.
+ * Returns the points to measure, as `{ kind, start, end }`. `after` is the index of a statement that always runs first.
+ * A missing `else` has no text: it was taken if the `if` ran more often than its first arm, whose index is `minus`.
  */
 export function findPoints(text) {
   const points = [];
-  const span = (node) => {
+  const indexes = new Map();
+  const previous = new Map();
+  const add = (kind, node, more) => {
     const { start, end } = (node.type === 'BlockStatement' && node.body[0]) || node;
-    return { start, end };
+    return points.push({ kind, start, end, ...more }) - 1;
   };
+  const isStatement = ({ type }) => STATEMENT.test(type);
   walk(text, (node) => {
-    if (STATEMENT.test(node.type)) points.push({ kind: 'statement', ...span(node) });
-    if (isFunction(node)) points.push({ kind: 'function', ...span(node.body) });
-    for (const arm of armsOf(node)) points.push({ kind: 'branch', ...span(arm) });
+    if (node.type === 'TryStatement') previous.set(node.block, node);
+    if (node.type === 'BlockStatement' || node.type === 'SwitchCase') {
+      const list = (node.body ?? node.consequent).filter(isStatement);
+      for (const [index, each] of list.entries()) previous.set(each, list[index - 1] ?? previous.get(node));
+    }
+    if (isStatement(node))
+      indexes.set(node, add('statement', node, { after: indexes.get(previous.get(node)) }));
+    if (isFunction(node)) add('function', node.body);
+    const [firstArm] = armsOf(node).map((arm) => add('branch', arm));
     if (node.type === 'IfStatement' && !node.alternate)
-      points.push({ kind: 'branch', ...span(node), minus: span(node.consequent) });
+      add('branch', node, { after: indexes.get(node), minus: firstArm });
   });
   return points;
 }
