@@ -60,7 +60,7 @@ function createInbox() {
   const inbox = mkdtempSync(join(tmpdir(), 'lockholm-coverage-'));
   const prefixes = [inRoot('src'), built].map((folder) => `${pathToFileURL(folder)}/`);
   copyFileSync(inRoot('tools', 'coverage', 'probe.cjs'), join(inbox, 'probe.cjs'));
-  writeFileSync(join(inbox, 'settings.json'), JSON.stringify({ prefixes, stripped }));
+  writeFileSync(join(inbox, 'settings.json'), JSON.stringify({ prefixes, runner: process.pid, stripped }));
   writeFileSync(join(inbox, 'package.json'), '{}');
   chmodSync(inbox, 0o1777);
   process.on('exit', () => rmSync(inbox, { recursive: true, force: true, maxRetries: 3 }));
@@ -84,6 +84,8 @@ async function measure(test, program) {
   });
   clearInterval(timer);
   reduce();
+  const seconds = join(inbox, 'seconds');
+  if (existsSync(seconds)) result.seconds = Number(readFileSync(seconds, 'utf8'));
   writeResult(test, result, totals);
   return result;
 }

@@ -20,7 +20,8 @@ test('a killed grandchild without an environment reports exactly the branches th
     const unused = (a) => (a ? 'x' : 'y');
     function f(a) { if (a < 0) throw 1; if (a > 0) return a > 5 ? 'big' : 'small'; }
     function g(a) { if (a) return; const b = a ? 1 : 2; if (b) throw 2; }
-    f(1), g(1);
+    async function h(a) { a && (await a); if (a) throw 3; }
+    f(1), g(1), h(0);
     process.kill(process.pid, 'SIGKILL');`;
   writeFileSync(file('child.mjs'), text);
   writeFileSync(file('settings.json'), JSON.stringify({ prefixes: ['file:'] }));
@@ -48,6 +49,7 @@ test('a killed grandchild without an environment reports exactly the branches th
     "return a > 5 ? 'big' : 'small';",
     "'small'",
     'return;',
+    'else of if (a) throw 3;',
   ]);
 });
 

@@ -82,8 +82,10 @@ export function addCounts(totals, scripts) {
  */
 export function selectReached(points, counts) {
   const limited = [];
-  for (const [index, { after, minus }] of points.entries())
-    if (index in counts)
-      limited[index] = Math.min(counts[index], limited[after] ?? Infinity) - (limited[minus] ?? 0);
+  for (const [index, { after, minus, isUncounted }] of points.entries()) {
+    if (!(index in counts)) continue;
+    const limit = limited[after] ?? counts[index];
+    limited[index] = (isUncounted ? limit : Math.min(counts[index], limit)) - (limited[minus] ?? 0);
+  }
   return limited.flatMap((count, index) => (count > 0 ? [index] : []));
 }

@@ -11,7 +11,7 @@ const { existsSync, readFileSync, renameSync, rmSync, writeFileSync } = require(
 const { Session } = require('node:inspector');
 const { registerHooks, syncBuiltinESMExports } = require('node:module');
 const threads = require('node:worker_threads');
-const { prefixes, stripped } = require('./settings.json');
+const { prefixes, runner, stripped } = require('./settings.json');
 
 /** A thread is terminated without notice, so it saves more often. */
 const SAVE_MS = threads.isMainThread ? 3000 : 250;
@@ -122,6 +122,9 @@ if (process.env.NODE_OPTIONS === preload) delete process.env.NODE_OPTIONS;
 setInterval(save, SAVE_MS).unref();
 process.on('exit', save);
 if (threads.isMainThread) watchKills();
+// The runner may be busy reducing counts when a test file ends, so its own clock would overstate the file's cost.
+if (process.ppid === runner)
+  process.on('exit', () => write(`${__dirname}/seconds`, String(process.uptime())));
 if (process.permission) {
   // Engines and HSMs drop their file access once loaded, but the probe must still write to its folder.
   process.permission.drop = () => undefined;

@@ -56,6 +56,7 @@ function armsOf(node) {
 /**
  * Returns the points to measure, as `{ kind, start, end }`. `after` is the index of a statement that always runs first.
  * A missing `else` has no text: it was taken if the `if` ran more often than its first arm, whose index is `minus`.
+ * If a point `isUncounted` by V8, it takes the count of `after`.
  */
 export function findPoints(text) {
   const points = [];
@@ -66,6 +67,15 @@ export function findPoints(text) {
     return points.push({ kind, start, end, ...more }) - 1;
   };
   const isStatement = ({ type }) => STATEMENT.test(type);
+  // After `a && (await b)`, V8 applies the count of `b` to what follows, up to the next `await` or control statement.
+  const isUncounted = (node) => {
+    const before = previous.get(node);
+    if (before?.type === 'TryStatement' && before.end > node.end) return true;
+    if (before?.type !== 'ExpressionStatement' && before?.type !== 'VariableDeclaration') return false;
+    const code = text.slice(before.start, before.end);
+    const lastAwait = code.lastIndexOf('await ');
+    return lastAwait < 0 ? isUncounted(before) : /(?:&&|\|\||\?)=?\s/.test(code.slice(0, lastAwait));
+  };
   walk(text, (node) => {
     if (node.type === 'TryStatement') previous.set(node.block, node);
     if (node.type === 'BlockStatement' || node.type === 'SwitchCase') {
@@ -73,11 +83,14 @@ export function findPoints(text) {
       for (const [index, each] of list.entries()) previous.set(each, list[index - 1] ?? previous.get(node));
     }
     if (isStatement(node))
-      indexes.set(node, add('statement', node, { after: indexes.get(previous.get(node)) }));
+      indexes.set(
+        node,
+        add('statement', node, { after: indexes.get(previous.get(node)), isUncounted: isUncounted(node) }),
+      );
     if (isFunction(node)) add('function', node.body);
     const [firstArm] = armsOf(node).map((arm) => add('branch', arm));
     if (node.type === 'IfStatement' && !node.alternate)
-      add('branch', node, { after: indexes.get(node), minus: firstArm });
+      add('branch', node, { after: indexes.get(node), isUncounted: true, minus: firstArm });
   });
   return points;
 }
