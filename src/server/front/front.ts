@@ -1,7 +1,7 @@
 /** Starts the parts of the front in the order of their dependencies, and closes them in reverse. */
 
 import { OutdatedError, RolledBackError } from '../../backup/errors.ts';
-import { holdForRepository } from '../../backup/recover/reconciler.ts';
+import { FOREIGN_POINT, holdForRepository } from '../../backup/recover/reconciler.ts';
 import type { CleanStop } from '../../backup/stop/clean-stop.ts';
 import type { Backup } from '../../backup/write/backup.ts';
 import { systemClock } from '../../core/clock.ts';
@@ -21,7 +21,7 @@ import { passGate, restart, watchGate } from './gate.ts';
 import { startListening } from './listeners.ts';
 import { joinNodes } from './node.ts';
 import { waitingFor } from './postgres.ts';
-import { startServices } from './services.ts';
+import { type ServingFront, startServices } from './services.ts';
 import { openStoreAndJournal } from './store-and-journal.ts';
 import { openEngines, unseal } from './unseal.ts';
 
@@ -58,12 +58,14 @@ export class Front {
 
   /**
    * Resolves when clients can connect, or with undefined after a rotation of the seal, when the supervisor restarts the
-   * front. On failure it closes everything it opened, then rejects.
+   * front. On failure it closes everything it opened, then rejects. With `drill`, it runs that instead of listening,
+   * closes everything, and resolves with undefined.
    */
   static async start(
     live: LiveSettings,
     { pairs, hsmHost, volumeHost, seal, halt, wasServing }: Siblings,
     log: Log,
+    drill?: (restored: ServingFront) => Promise<void>,
   ): Promise<Front | undefined> {
     await using closing = new AsyncDisposableStack();
     const opening = {
@@ -114,14 +116,17 @@ export class Front {
         if (postgres && error instanceof RolledBackError)
           await holdForRepository(postgres.database, error.newestPoint.number);
         else if (postgres && error instanceof OutdatedError && open.domain.inForce.rulesSerial > 0) {
-          // No point of this timeline makes up for one of a successor, so only the custodians end this hold.
-          await holdForRepository(postgres.database, Number.MAX_SAFE_INTEGER);
+          await holdForRepository(postgres.database, FOREIGN_POINT);
           await restart(log, error.message);
         }
         throw error;
       },
     );
     backup.resolve(serving.backups.continuous);
+    if (drill !== undefined) {
+      await drill(serving);
+      return undefined;
+    }
     const { addresses, listeners } = await startListening(serving);
     watchRows(open);
     return new Front(addresses, listeners, serving.backups.cleanStop, closing.move());
