@@ -7,6 +7,7 @@ import { dirname, join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { messageOf } from '../../core/errors.ts';
+import { isInMemory } from '../../platform/files/disks.ts';
 import { syncFolder } from '../../platform/files/durable-file.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { parseOrderArgument } from '../id-arguments.ts';
@@ -47,6 +48,10 @@ export async function collectArchive(data: string, id: string, request: string):
     if (request === '-') return print(`To get the archive: ${byHand}`);
     await saveArchive(data, id, path);
     print(`Give ${path} to the authority, and separately its SHA-256: ${archive.Sha256}`);
+    if (isInMemory(path))
+      return print(
+        `A reboot erases that folder, so the server keeps its copy until: lockholm orders discard ${id}`,
+      );
   } catch (error) {
     throw new Failure(
       `${messageOf(error)}\nThe request has run. To get its archive: ${byHand}`,

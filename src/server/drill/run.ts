@@ -21,8 +21,11 @@ import { frontProgram } from '../serve.ts';
 import { startSupervisor } from '../supervisor.ts';
 import { createScratch } from './scratch.ts';
 
-/** The scratch folder may share its disk with the live server. The drill leaves it a tenth, or this if that is less. */
-const RESERVED_BYTES = 2048 * MIB;
+/**
+ * The scratch folder may share its disk with the live server. The drill leaves it a tenth, or this if that is less.
+ * Below half as much, the server removes deleted content without waiting for its backup.
+ */
+const RESERVED_BYTES = 4096 * MIB;
 
 interface Drill extends DrillOptions {
   readonly settings: Settings;
@@ -38,7 +41,11 @@ export async function runDrill(settings: Settings, options: DrillOptions): Promi
     throw new Error(
       'No backup repository is set. Name the server’s settings with --config, or give --backup.',
     );
-  const seal = await requireOpenSeal(settings, options.findShares, 'A drill decrypts the backup');
+  // The drill shares the server's record of a refused PIN, or repeated drills would lock the server's device.
+  // Root keeps its own, because it must not write into another user's folder.
+  const isOwner = statSync(settings.data, { throwIfNoEntry: false })?.uid === process.getuid?.();
+  const pinFolder = isOwner ? settings.data : undefined;
+  const seal = await requireOpenSeal(settings, options.findShares, 'A drill decrypts the backup', pinFolder);
   // A front that starts with such a seal would complete the rotation, and rewrite the file.
   if (seal.isRotating) throw new Error('The seal is being rotated. Repeat the drill when that is complete.');
   becomeOwner(settings.data, seal);
