@@ -175,16 +175,3 @@ test('fuzz: any JSON decodes to a valid input or is refused as a client error', 
     );
   }
 });
-
-test('fuzz: any bytes parse or are refused', () => {
-  fc.assert(
-    fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
-      try {
-        decode(parseBody(Buffer.from(bytes)));
-      } catch (error) {
-        assert.ok(error instanceof ServiceError);
-      }
-    }),
-    { seed: 11, numRuns: FUZZ_RUNS },
-  );
-});

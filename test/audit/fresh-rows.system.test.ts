@@ -8,7 +8,7 @@ import { after, describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import * as kms from '@aws-sdk/client-kms';
 import { GetSessionTokenCommand, STSClient } from '@aws-sdk/client-sts';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callOperator, OperatorFailure } from '../../src/cli/operator-client.ts';
 import { credentialsSection, type ProfileKey } from '../../src/operator/accounts/aws-files.ts';
 import { storePath } from '../../src/platform/files/data-files.ts';
 import { OPERATOR_ACCOUNT } from '../../src/platform/service/operator/operation.ts';
@@ -176,7 +176,7 @@ for (const open of [onSqlite, onPostgres])
       await target.edit("DELETE FROM ROWS WHERE tbl = 'declaration'");
       server = await target.start();
       await assert.rejects(encrypt(untouched), isRefused);
-      await assert.rejects(callOperator(server.data, 'RevokeSessions', {}));
+      await assert.rejects(callOperator(server.data, 'RevokeSessions', {}), OperatorFailure);
       assert.equal((await fetch(`${server.endpoint}/healthz`)).status, 503);
       assert.match((await run(server, 'custody', 'report')).stdout, /contradict the journal/);
 
@@ -275,7 +275,7 @@ test('a revoked access key and revoked sessions end on a node whose feed hides t
     url,
     "ALTER TABLE lockholm.stored_row ADD CONSTRAINT stop CHECK (id <> 'domain-epoch') NOT VALID",
   );
-  await assert.rejects(callOperator(a.data, 'RevokeSessions', {}));
+  await assert.rejects(callOperator(a.data, 'RevokeSessions', {}), OperatorFailure);
   await sql(url, 'ALTER TABLE lockholm.stored_row DROP CONSTRAINT stop');
   await callOperator(a.data, 'RevokeSessions', {});
   await callOperator(a.data, 'UpdateAccessKey', {

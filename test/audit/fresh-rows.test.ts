@@ -234,7 +234,7 @@ for (const isApplied of [true, false])
         throw new StoreError('unavailable', 'no answer');
       }),
     );
-    await assert.rejects(rows.commit(table.insert('a', {})));
+    await assert.rejects(rows.commit(table.insert('a', {})), { code: 'unavailable' });
     assert.equal((await rows.get(table, 'a')) !== undefined, isApplied);
   });
 

@@ -141,7 +141,7 @@ test('both refuse a log that was put back with its rows, first as shortened and 
   await encrypt(server, credentials, 30);
   const revoked = { AccessKeyId: spare.accessKeyId, Status: 'Inactive' };
   await callUnchecked(server.data, 'UpdateAccessKey', revoked);
-  await assert.rejects(encrypt(server, spare, 1));
+  await assert.rejects(encrypt(server, spare, 1), { name: 'UnrecognizedClientException' });
   newest = await checkpoint(server);
   await verify(server, 'saved');
   const copy = await start('copy');

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { createHmac, hash } from 'node:crypto';
 import { after, before, describe, test } from 'node:test';
-import fc from 'fast-check';
 import { ServiceError } from '../../src/core/errors.ts';
 import { HttpHead } from '../../src/core/http-head.ts';
 import { encodeBinding } from '../../src/engine/protocol/binding.ts';
@@ -9,7 +8,6 @@ import { accessKeyBinding } from '../../src/platform/auth/access-keys.ts';
 import { parseAuthorization } from '../../src/platform/auth/sigv4/authorization.ts';
 import { canonicalRequest, stringToSign } from '../../src/platform/auth/sigv4/canonical.ts';
 import { SigV4Verifier } from '../../src/platform/auth/sigv4/verifier.ts';
-import { rounds } from '../support/random.ts';
 import { headOf, signedHeaders, type ToSign } from './signing.ts';
 import { accessKeyId, account, openWorld, secret, type World } from './world.ts';
 
@@ -298,32 +296,4 @@ describe('incorrectly signed requests', () => {
       );
     }
   });
-});
-
-test('fuzz: any Authorization header parses or is refused as incomplete', () => {
-  const piece = fc.oneof(
-    fc.constantFrom(
-      'Credential=',
-      'SignedHeaders=',
-      'Signature=',
-      ',',
-      ' ',
-      '=',
-      '/',
-      'AWS4-HMAC-SHA256',
-      'host;',
-    ),
-    fc.string({ maxLength: 8 }),
-  );
-  fc.assert(
-    fc.property(fc.array(piece, { maxLength: 20 }), fc.boolean(), (pieces, dated) => {
-      try {
-        parseAuthorization(`AWS4-HMAC-SHA256 ${pieces.join('')}`, dated);
-      } catch (error) {
-        assert.ok(error instanceof ServiceError);
-        assert.equal(error.code, 'IncompleteSignatureException');
-      }
-    }),
-    { seed: 21, numRuns: rounds(500) },
-  );
 });

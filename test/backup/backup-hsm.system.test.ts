@@ -138,8 +138,10 @@ test('status lists keys that have no backup, and the command to create one', asy
 test('a hand-over disconnects and refuses the clients of HSMs, until it is cancelled', async () => {
   const admin = await user.login(cluster, first);
   await run('backup', 'hand-over');
-  await assert.rejects(admin.call('createUser', { user: 'late', role: 1, password: PASSWORD }));
-  await assert.rejects(user.login(cluster, first));
+  await assert.rejects(admin.call('createUser', { user: 'late', role: 1, password: PASSWORD }), {
+    code: 'unavailable',
+  });
+  await assert.rejects(user.login(cluster, first), { code: 'unavailable' });
   await run('backup', 'hand-over', '--cancel');
   await waitFor('a login', () => user.login(cluster, first).catch(() => undefined));
   await decrypts(keys[0] ?? assert.fail());

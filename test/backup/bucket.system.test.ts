@@ -7,7 +7,7 @@ import { after, test } from 'node:test';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { readPendingRestore } from '../../src/backup/restore/pending-restore.ts';
 import { verifyBucket, verifyCiphertext } from '../../src/backup/verify-bucket.ts';
-import { callUnchecked } from '../../src/cli/operator-client.ts';
+import { callUnchecked, OperatorFailure } from '../../src/cli/operator-client.ts';
 import { encodeDocument } from '../../src/engine/seal/document.ts';
 import { loadSeal, openByFile } from '../../src/engine/seal/file.ts';
 import { newQuorumSlot } from '../../src/engine/seal/quorum.ts';
@@ -126,7 +126,7 @@ test('while the bucket is down, only new key material is refused, and the server
 // The regular maintenance would end the alert too, after ten minutes.
 test('the alert about a failed pruning ends when the store is back', { timeout: 300_000 }, async () => {
   proxy.choose = ({ url = '' }) => (/prefix=[^&]*snapshots/.test(url) ? 'fail' : undefined);
-  await assert.rejects(site.operator('PruneBackup'));
+  await assert.rejects(site.operator('PruneBackup'), OperatorFailure);
   assert.match((await site.status()).Problem ?? '', /SlowDown/);
   proxy.choose = () => undefined;
   await until(async () => (await site.status()).Problem === undefined);

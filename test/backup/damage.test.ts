@@ -16,6 +16,7 @@ import { DAY_MS } from '../../src/core/clock.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import { type BackupRecord, hsmBackupTable } from '../../src/services/cloudhsm/backup.ts';
 import { event } from '../audit/sample.ts';
+import { withFaults } from '../support/faults.ts';
 import { FIRST_BYTES, setUp } from './fixture.ts';
 
 const SEGMENT = copyName('journal/000000000000.log');
@@ -173,7 +174,7 @@ for (const name of ['partial', 'files/00'])
 test('a symbolic link in place of an upload is not written through', async (t) => {
   const { file, folder, source } = await withPoints(t, 1);
   await symlink(join(source.data, 'notes/1'), file('partial/upload'));
-  await assert.rejects(folder.append({ id: 'partial/upload', name: '' }, 1, Buffer.from('x')));
+  await assert.rejects(folder.append({ id: 'partial/upload', name: '' }, 1, Buffer.from('x')), /ELOOP/);
 });
 
 test('a point can write only files of the journal', async (t) => {
@@ -223,4 +224,19 @@ test('the undone calls include one whose event had no index yet', async (t) => {
 test('a time before the first point is refused with the earliest one that works', async (t) => {
   const { restore } = await withPoints(t, 2);
   await assert.rejects(restore(0), /begins at 1970-01-01T00:00:00.001Z/);
+});
+
+test('a summary of more than 64 MiB is refused without being read', async (t) => {
+  const { folder } = await withPoints(t, 1);
+  const claimed = 64 * 2 ** 20 + 1;
+  const hostile = withFaults(folder, {
+    size: async () => 2 * claimed,
+    async read(_name, _at, length) {
+      assert.ok(length < claimed, 'the summary is read');
+      const tail = Buffer.alloc(length);
+      tail.writeUInt32BE(claimed, length - 4);
+      return tail;
+    },
+  });
+  await assert.rejects(openArchive(hostile, 'points/000000000001'), { code: 'damaged' });
 });

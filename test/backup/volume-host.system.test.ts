@@ -14,7 +14,7 @@ import { callUnchecked } from '../../src/cli/operator-client.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
 import { anyCaller, element, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
-import { NbdClient } from '../support/nbd-client.ts';
+import { isTlsRefusal, NbdClient } from '../support/nbd-client.ts';
 import { sql, startPostgres } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startProcess } from '../support/server.ts';
@@ -162,7 +162,7 @@ test('a hand-over pauses all nodes and the host, and the volumes move back into 
   const handOver = (...args: string[]) => lockholm(['backup', 'hand-over', '--data', other.data, ...args]);
   const target = await connectionOf(volume);
   assert.equal((await handOver()).code, 0);
-  await assert.rejects(NbdClient.open(target, volume));
+  await assert.rejects(NbdClient.open(target, volume), isTlsRefusal);
   assert.equal((await handOver('--cancel')).code, 0);
   // The leader exports the volume again without being asked.
   await until(() =>

@@ -93,6 +93,7 @@ test('a store that ignores conditional writes is refused', async (t) => {
 test('URLs and endpoints are checked', () => {
   assert.deepEqual(parseBucketUrl('s3://abc/d/e/'), { bucket: 'abc', prefix: 'd/e/', url: 's3://abc/d/e' });
   for (const url of ['s3://', 's3://abc/../d', 's3://abc//d', 'abc'])
-    assert.throws(() => parseBucketUrl(url));
-  for (const url of ['ftp://a', 'https://u:p@a', 'https://a/b']) assert.throws(() => parseEndpoint(url));
+    assert.throws(() => parseBucketUrl(url), { code: 'refused' });
+  for (const url of ['ftp://a', 'https://u:p@a', 'https://a/b'])
+    assert.throws(() => parseEndpoint(url), { code: 'refused' });
 });

@@ -88,7 +88,7 @@ test('a message under two keys decrypts with either, but not with a third', asyn
   const { result } = await encrypt(keyring(one, two), plaintext, { encryptionContext });
   await opens(result, one);
   await opens(result, two);
-  await assert.rejects(decrypt(keyring(three), result));
+  await assert.rejects(decrypt(keyring(three), result), /data ?key/i);
 });
 
 test('a message under a multi-Region key decrypts in each Region that has a replica', async () => {
@@ -97,7 +97,7 @@ test('a message under a multi-Region key decrypts in each Region that has a repl
   const strict = buildAwsKmsMrkAwareStrictMultiKeyringNode;
   const { result } = await encrypt(strict({ generatorKeyId: arn }), plaintext, { encryptionContext });
   const replica = arn.replace('us-east-1', 'eu-west-3');
-  await assert.rejects(decrypt(strict({ generatorKeyId: replica }), result));
+  await assert.rejects(decrypt(strict({ generatorKeyId: replica }), result), /Unable to decrypt data key/);
   await kms.send(new ReplicateKeyCommand({ KeyId: arn, ReplicaRegion: 'eu-west-3' }));
   const found = buildAwsKmsMrkAwareDiscoveryMultiKeyringNode({ regions: ['eu-west-3'] });
   for (const keyring of [strict({ generatorKeyId: replica }), found])

@@ -16,7 +16,7 @@ test('servers have their own ports and data, and can be reset and stopped', asyn
   await first.reset();
   assert.equal(await countKeys(one), 0);
   await first.stop();
-  await assert.rejects(first.reset());
+  await assert.rejects(first.reset(), /fetch failed/);
 });
 
 test('a failed start rejects with the reason', () =>

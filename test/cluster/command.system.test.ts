@@ -51,7 +51,7 @@ test('the cluster keeps its data between runs, and the drill loses nothing', asy
   first.running.stop();
   assert.equal(await first.running.code, 0, first.running.output);
   assert.ok(!existsSync(join(data, 'postgres', 'data', 'postmaster.pid')));
-  await assert.rejects(first.client.kms.listKeys({}));
+  await assert.rejects(first.client.kms.listKeys({}), { code: /^(?:ECONNREFUSED|ECONNRESET|EPIPE)$/ });
 
   const drill = cluster(t, '--data', data, '--drill');
   assert.equal(await drill.code, 0, drill.output);

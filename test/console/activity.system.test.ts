@@ -19,7 +19,10 @@ const encryption = { KeyId: created.KeyMetadata.Arn, Plaintext: 'eA==' };
 const app = apiOf(server, await createUser('app', ['kms:Encrypt']));
 for (let i = 0; i < 3; i++) await app.json('kms', 'TrentService.Encrypt', encryption);
 await json('kms', 'TrentService.GenerateDataKey', { KeyId: encryption.KeyId, KeySpec: 'AES_256' });
-await assert.rejects(app.json('kms', 'TrentService.DisableKey', { KeyId: encryption.KeyId }));
+await assert.rejects(
+  app.json('kms', 'TrentService.DisableKey', { KeyId: encryption.KeyId }),
+  /AccessDeniedException/,
+);
 
 test('the log is filtered, and shows a record as text', async (t) => {
   const page = await open(t, '/activity');

@@ -40,7 +40,7 @@ test('a key store is created and connected by the commands that are shown, and d
   await checkPage(page, 'key-store-disconnect');
   await submit(dialog, 'Disconnect');
   await sees(page, "KMS cannot use the store's keys.");
-  await assert.rejects(encrypt());
+  await assert.rejects(encrypt(), /KMSInvalidStateException/);
   await checkPage(page, 'key-store');
   dialog = await openDialog(page, 'Connect');
   assert.equal(await dialog.locator('input, textarea').count(), 0);

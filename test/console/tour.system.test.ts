@@ -48,5 +48,5 @@ test('npm run tour -- --keep leaves its server to be explored, until Ctrl-C', as
 
   tour.kill('SIGINT');
   assert.deepEqual(await closed, [0, null]);
-  await assert.rejects(fetch(url));
+  await assert.rejects(fetch(url), /fetch failed/);
 });

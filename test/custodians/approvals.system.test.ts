@@ -167,7 +167,7 @@ test('one operator deactivates an access key, and a quorum reactivates it and re
   const credentials = await owner.open(await runApproved(data, 'CreateAccessKey', { AccountId }));
   const kms = kmsClient(server, credentials);
   await callUnchecked(data, 'UpdateAccessKey', { AccessKeyId: credentials.accessKeyId, Status: 'Inactive' });
-  await assert.rejects(kms.send(new ListKeysCommand()));
+  await assert.rejects(kms.send(new ListKeysCommand()), { name: 'UnrecognizedClientException' });
   await runApproved(data, 'UpdateAccessKey', { AccessKeyId: credentials.accessKeyId, Status: 'Active' });
   const Policy = JSON.stringify({
     Statement: [{ Effect: 'Deny', Principal: '*', Action: 'kms:*', Resource: '*' }],

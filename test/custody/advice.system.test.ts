@@ -253,7 +253,9 @@ test('a former administrator can use later keys until access keys and sessions a
     await follow('ann', KeyId, /deactivate.*revoke-sessions/s, /access-key/),
     'not-known, then not-known',
   );
-  await assert.rejects(kms.generateDataKey({ KeyId, NumberOfBytes: 16 }));
+  await assert.rejects(kms.generateDataKey({ KeyId, NumberOfBytes: 16 }), {
+    name: 'UnrecognizedClientException',
+  });
   assert.equal(
     await follow('ann', KeyId, /^lockholm admin domain revoke-sessions --yes$/),
     'not-known, then no',

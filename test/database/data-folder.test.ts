@@ -160,7 +160,7 @@ describe('a durable file', () => {
 
   it('keeps the old content when it cannot be replaced', async () => {
     mkdirSync(join(path, 'folder', 'inside'), { recursive: true });
-    await assert.rejects(replaceFileDurably(join(path, 'folder'), 'x', 0o600));
+    await assert.rejects(replaceFileDurably(join(path, 'folder'), 'x', 0o600), { code: 'EISDIR' });
     assert.deepEqual(readdirSync(path), ['folder']);
   });
 });

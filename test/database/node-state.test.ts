@@ -35,7 +35,7 @@ test('a listener that fails gets its changes again, and the catch-up fails meanw
   rows.watch(settingTable, (changes) => assert.ok(seen.push(changes !== 'unknown' && changes[0]?.id) > 1));
   await overwriteRow(other, 'alias', 'unwatched', {});
   await overwriteRow(other, 'setting', 'watched', {});
-  await assert.rejects(rows.refresh());
+  await assert.rejects(rows.refresh(), assert.AssertionError);
   for (let i = 0; i < 2; i++) await rows.refresh();
   assert.deepEqual(seen, ['watched', 'watched']);
 });

@@ -12,12 +12,15 @@ import { countOpening } from '../../src/backup/recover/reconciler.ts';
 import { connectToStore } from '../../src/cli/database.ts';
 import { commitsForHosts } from '../../src/log/host-commits.ts';
 import { PostgresJournalStore } from '../../src/platform/audit/journal/postgres-store.ts';
+import type { StoreCut } from '../../src/platform/database/contract.ts';
 import { parsePostgresUrl } from '../../src/platform/database/postgres/address.ts';
 import { enterGate } from '../../src/platform/database/postgres/gate.ts';
+import { loadRows, requireEmpty } from '../../src/platform/database/postgres/loader.ts';
 import { openPostgresStore, type PostgresStore } from '../../src/platform/database/postgres/store.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import { waitFor } from '../support/cloudhsm.ts';
 import { lockholm } from '../support/command-line.ts';
+import { pauseAt } from '../support/faults.ts';
 import { reservePorts } from '../support/free-address.ts';
 import { POSTGRES_PASSWORD, sql, startPostgres, unprivileged, waitForDatabase } from '../support/postgres.ts';
 import { postgresFolder, requirePrograms } from '../support/programs.ts';
@@ -337,4 +340,21 @@ test("a copy of the database stays away from a host after it has pruned the host
   assert.equal(await lacks(own, 'absent-for-long:1'), false);
   // The operator has removed the host's file.
   assert.deepEqual([await lacks('\n'), await lacks(own)], [false, false]);
+});
+
+test('of two restores that both found the database empty, the second is refused', async (t) => {
+  const url = await postgres.createDatabase();
+  const [one, other] = [await open(t, url), await open(t, url)];
+  const cutOf = (id: string) => {
+    const pages = [[row(id)]];
+    return { position: '1', next: async () => pages.pop() ?? [] } as unknown as StoreCut;
+  };
+  const { paused, reached, resume } = pauseAt(cutOf('first'), 'next');
+  const first = loadRows(one.database, paused, crypto.randomUUID());
+  await reached;
+  await requireEmpty(other.database, 'test');
+  const second = loadRows(other.database, cutOf('second'), crypto.randomUUID());
+  resume();
+  await Promise.all([first, assert.rejects(second, { code: 'conflict', message: /is not empty/ })]);
+  assert.deepEqual(await one.database.query('SELECT id FROM lockholm.stored_row'), [{ id: 'first' }]);
 });

@@ -13,7 +13,7 @@ import { OTHER } from '../ebs/site.ts';
 import { credentialsIn, element, policyOf } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
 import { blockOf, putInput } from '../support/ebs.ts';
-import { NbdClient } from '../support/nbd-client.ts';
+import { isTlsRefusal, NbdClient } from '../support/nbd-client.ts';
 import { needsOneServer } from '../support/one-server.ts';
 import { listPoolFiles } from '../support/volume-host.ts';
 import {
@@ -183,7 +183,7 @@ test('a revoked key stays ended after a restart, and other holders keep theirs',
   await site.use('data');
   const again = await connection(VolumeId);
   assert.deepEqual(again.psk, owners.psk);
-  await assert.rejects(NbdClient.open({ ...leavers, port: again.port }));
+  await assert.rejects(NbdClient.open({ ...leavers, port: again.port }), isTlsRefusal);
 });
 
 test('the custody report counts a user who may only create grants for EC2, because that user can read', async () => {
@@ -213,8 +213,8 @@ test('the key of an earlier attachment opens nothing', async () => {
     await ec2('DetachVolume', { VolumeId });
     await disk.closed;
     await ec2('AttachVolume', attachment(VolumeId));
-    await assert.rejects(NbdClient.open(old));
-    await assert.rejects(NbdClient.open({ ...(await connection(VolumeId)), psk: old.psk }));
+    await assert.rejects(NbdClient.open(old), isTlsRefusal);
+    await assert.rejects(NbdClient.open({ ...(await connection(VolumeId)), psk: old.psk }), isTlsRefusal);
   }
 });
 
@@ -334,7 +334,7 @@ test(
     await site.operator('PromoteServer', { UpToDate: true });
     await ec2('AttachVolume', attachment(await site.settled(VolumeId)));
     const given = await connection(VolumeId);
-    await assert.rejects(NbdClient.open({ ...old, port: given.port }));
+    await assert.rejects(NbdClient.open({ ...old, port: given.port }), isTlsRefusal);
     using disk = await NbdClient.open(given);
     assert.equal(String(await disk.read(0, 4)), 'open');
   },

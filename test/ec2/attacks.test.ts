@@ -80,7 +80,10 @@ test('a former leader exports nothing, and no node exports what was detached', a
   const attachments = new Attachments({ rows, ledger, volumeHost } as unknown as Ec2);
   const ended = { confirm: () => Promise.reject(new Error('deposed')) } as unknown as Term;
   await assert.rejects(attachments.serve(volume, attachment, Buffer.alloc(64), ended), /deposed/);
-  await assert.rejects(attachments.serve(volume, { ...attachment, id: 'attach-0' }, Buffer.alloc(64)));
+  await assert.rejects(
+    attachments.serve(volume, { ...attachment, id: 'attach-0' }, Buffer.alloc(64)),
+    /the attachment has ended/,
+  );
   assert.deepEqual(volumeHost.sent, ['detach']);
 });
 
@@ -176,6 +179,7 @@ test('an upload does not complete until a write with an unknown outcome has been
   const { run, block } = await withSnapshot(t, 'pending');
   await assert.rejects(
     run(putSnapshotBlock, block, () => Promise.reject(new VolumeError('unavailable', ''))),
+    { code: 'unavailable' },
   );
   await assert.rejects(run(completeSnapshot, { ChangedBlocksCount: 0 }), /block 0 has not succeeded/);
   await run(putSnapshotBlock, block);

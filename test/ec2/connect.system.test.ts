@@ -159,7 +159,7 @@ test('a client of an ended attachment never writes to the next one', async () =>
   served.child.kill('SIGSTOP');
   await site.ec2('DetachVolume', { VolumeId });
   using next = await site.attach(VolumeId);
-  const refused = assert.rejects(nbd.request(WRITE, 0, Buffer.from('late')));
+  const refused = assert.rejects(nbd.request(WRITE, 0, Buffer.from('late')), /the connection is closed/);
   served.child.kill('SIGCONT');
   await refused;
   assert.equal(await served.exited, 1);

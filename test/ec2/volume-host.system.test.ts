@@ -34,7 +34,7 @@ import { anyCaller, element, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
 import { establishCustodians, runApproved } from '../support/custodians.ts';
 import { blockOf, ebsClient, putInput } from '../support/ebs.ts';
-import { NbdClient } from '../support/nbd-client.ts';
+import { isTlsRefusal, NbdClient } from '../support/nbd-client.ts';
 import { startNodes } from '../support/nodes.ts';
 import { sql, startPostgres } from '../support/postgres.ts';
 import { postgresFolder, requirePrograms } from '../support/programs.ts';
@@ -125,7 +125,7 @@ test('a detach on one node ends the connection that the other gave out', async (
   using client = await NbdClient.open(target, VolumeId);
   await b.call('ec2:DetachVolume', { VolumeId });
   await client.closed;
-  await assert.rejects(NbdClient.open(target, VolumeId));
+  await assert.rejects(NbdClient.open(target, VolumeId), isTlsRefusal);
   await assert.rejects(a.connection(VolumeId), /is not attached/);
 });
 

@@ -190,7 +190,10 @@ test('the key of a peer opens one pair of HSMs, and is not the key of a server',
   const address = { host: '127.0.0.1', port: await listener.listen({ host: '127.0.0.1', port: 0 }) };
   const psk = peerKey(key, peerIdentity(ONE, TWO));
   for (const identity of [peerIdentity(TWO, ONE), serverIdentity('a'), ''.padEnd(9, 'x')])
-    await assert.rejects(connectToHost(address, { psk, identity }));
+    await assert.rejects(
+      connectToHost(address, { psk, identity }),
+      /it has another key|another server uses its HSMs|ECONNRESET/,
+    );
   const socket = await connectToHost(address, { psk, identity: peerIdentity(ONE, TWO) });
   await once(socket.resume(), 'close');
   assert.deepEqual(accepted, [`${TWO} to ${ONE}`]);

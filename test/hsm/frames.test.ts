@@ -70,7 +70,7 @@ test('plain text and older versions of TLS are refused', async () => {
   plain.resume();
   await closed;
   const old = connect({ ...hsm.address, rejectUnauthorized: false, maxVersion: 'TLSv1.2' });
-  await assert.rejects(once(old, 'secureConnect'));
+  await assert.rejects(once(old, 'secureConnect'), { code: /ALERT_PROTOCOL_VERSION|ECONNRESET/ });
   await serves();
 });
 

@@ -82,7 +82,9 @@ test('after a discarded password the user cannot log in until an administrator s
   await again.call('login', { ...ALICE, alone: false });
   const altered = Buffer.from(receipt);
   altered[40] = (altered[40] ?? 0) ^ 1;
-  assert.throws(() => readReceipt(altered, new X509Certificate(cluster.ca.certificate)));
+  assert.throws(() => readReceipt(altered, new X509Certificate(cluster.ca.certificate)), {
+    code: 'untrusted',
+  });
 });
 
 test('an exclusive login is refused while the user has another session', async () => {

@@ -395,6 +395,6 @@ test('a legal order never calls the proxy, and states what a changed program cou
   const obstacle = await orders.obstacle(ACCOUNT, KeyId, '');
   assert.equal(obstacle?.kind, 'refused');
   assert.match(obstacle.reason, /external key store.*even while the store is disconnected/);
-  await assert.rejects(orders.decrypt(ACCOUNT, given));
+  await assert.rejects(orders.decrypt(ACCOUNT, given), /which orders never use/);
   assert.equal(proxy.requests.length, calls);
 });

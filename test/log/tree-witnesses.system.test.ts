@@ -120,7 +120,7 @@ test('a report names no checkpoint while none can be signed, also on a node that
   const [idle, failed] = [start({ engine, intervalMs: 0 }), start({ engine })];
   for (const tree of [idle, failed]) await tree.publish(0);
   isDown = true;
-  await assert.rejects(failed.publish(0));
+  await assert.rejects(failed.publish(0), /a detail for the operator/);
   assert.match((await failed.status()).doubt ?? '', /no newer checkpoint/);
   // The first tree would share its last result for a second.
   const now = performance.now() + 1000;

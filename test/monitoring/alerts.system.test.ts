@@ -195,7 +195,7 @@ test('a failed key store and an altered HSM fire their alerts', async () => {
     const path = join(server.data, 'hsm', victim, 'log');
     const altered = readFileSync(path).map((byte, at, { length }) => (at === length - 1 ? byte ^ 1 : byte));
     writeFileSync(path, altered, { flag: 'r+' });
-    await assert.rejects(tenant.login(id, victim));
+    await assert.rejects(tenant.login(id, victim), { name: 'HsmError' });
   };
   await tamper(hsm);
   await Promise.all([

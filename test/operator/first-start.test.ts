@@ -89,7 +89,7 @@ const obstacle = (name: string) => join(data, `${name}.${process.pid}.new`);
 
 test('after a crash before the secret was saved, a new access key is created and the lost one disabled', async () => {
   mkdirSync(obstacle('credentials'));
-  await assert.rejects(prepare());
+  await assert.rejects(prepare(), /EISDIR/);
   const [lost = ''] = Object.keys(await accessKeys());
   rmdirSync(obstacle('credentials'));
   await prepare();
@@ -104,7 +104,7 @@ test('after a crash before the secret was saved, a new access key is created and
 
 test('after a crash with the secret already saved, the access key is kept', async () => {
   mkdirSync(obstacle('config'));
-  await assert.rejects(prepare());
+  await assert.rejects(prepare(), /EISDIR/);
   const kept = text('credentials');
   rmdirSync(obstacle('config'));
   await prepare();

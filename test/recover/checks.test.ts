@@ -71,7 +71,7 @@ test('of two databases only one claims the repository, and the other cannot leav
   assert.equal(await mayLeave(roll, await findMissed(roll)), true);
   await claimRepository(roll);
   const claimed = { ...roll, newest: await point(4) };
-  await assert.rejects(claimRepository(roll));
+  await assert.rejects(claimRepository(roll), /written by another process/);
   assert.equal((await point(4)).hash, claimed.newest.hash);
   assert.equal(await mayLeave(claimed, await findMissed(claimed)), false);
 });

@@ -53,7 +53,7 @@ describe('npm run tour', () => {
     assert.equal(code, 130, said);
     const [, endpoint] = /at (http:\S+)/.exec(said) ?? [];
     assert.ok(endpoint !== undefined, said);
-    await assert.rejects(fetch(endpoint), 'the server is gone');
+    await assert.rejects(fetch(endpoint), /fetch failed/, 'the server is gone');
     assert.deepEqual(
       readdirSync(folder).filter((name) => name.startsWith('lockholm-')),
       [],

@@ -12,9 +12,11 @@ import {
   FLUSH,
   GO,
   goData,
+  isTlsRefusal,
   NbdClient,
   optionBytes,
   READ,
+  requestBytes,
   STARTTLS,
   TRIM,
   WRITE,
@@ -105,14 +107,17 @@ test('without TLS, a client learns nothing, and cannot slip an option into the s
 });
 
 test('a wrong key, an unknown identity, an old TLS version and a resumed session are refused', async () => {
-  await assert.rejects(NbdClient.open({ ...mine, psk: other.psk }));
-  await assert.rejects(NbdClient.open({ ...mine, identity: 'unknown' }));
-  await assert.rejects(NbdClient.secure(mine, { maxVersion: 'TLSv1.2', ciphers: 'PSK' }));
-  await assert.rejects(NbdClient.secure({ ...mine, psk: other.psk }, { ciphers: 'TLS_AES_256_GCM_SHA384' }));
+  await assert.rejects(NbdClient.open({ ...mine, psk: other.psk }), isTlsRefusal);
+  await assert.rejects(NbdClient.open({ ...mine, identity: 'unknown' }), isTlsRefusal);
+  await assert.rejects(NbdClient.secure(mine, { maxVersion: 'TLSv1.2', ciphers: 'PSK' }), isTlsRefusal);
+  await assert.rejects(
+    NbdClient.secure({ ...mine, psk: other.psk }, { ciphers: 'TLS_AES_256_GCM_SHA384' }),
+    isTlsRefusal,
+  );
 
   using own = await NbdClient.secure(other);
   const session = await new Promise<Buffer>((resolve) => own.socket.once('session', resolve));
-  await assert.rejects(NbdClient.secure({ ...mine, psk: other.psk }, { session }));
+  await assert.rejects(NbdClient.secure({ ...mine, psk: other.psk }, { session }), isTlsRefusal);
 });
 
 test('a key lists and opens only its own volume', async () => {
@@ -141,7 +146,7 @@ for (const message of ['detach', 'remove'] as const)
     await assert.rejects(client.call('attach', request), {
       code: message === 'detach' ? 'state' : 'not-found',
     });
-    await assert.rejects(NbdClient.open(volume));
+    await assert.rejects(NbdClient.open(volume), isTlsRefusal);
   });
 
 test('revoke closes the connections of one holder, and a delayed attach does not revive its key', async () => {
@@ -149,13 +154,13 @@ test('revoke closes the connections of one holder, and a delayed attach does not
   const second = { ...first, identity: `${first.identity}-2`, psk: Buffer.alloc(32, 2) };
   const request = { ...first, attachment: first.identity, holders: [first, second] };
   await client.call('attach', request);
-  await assert.rejects(NbdClient.open({ ...second, psk: first.psk }));
+  await assert.rejects(NbdClient.open({ ...second, psk: first.psk }), isTlsRefusal);
   using kept = await NbdClient.open(first);
   using ended = await NbdClient.open(second);
   await client.call('revoke', second);
   await assert.rejects(ended.read(0, 1), /closed/);
   await client.call('attach', request);
-  await assert.rejects(NbdClient.open(second));
+  await assert.rejects(NbdClient.open(second), isTlsRefusal);
   await kept.read(0, 1);
 });
 
@@ -163,7 +168,16 @@ test('an attachment has at most 16 connections', async () => {
   const volume = await newVolume(client, SIZE);
   using open = new DisposableStack();
   for (let count = 0; count < 16; count++) open.use(await NbdClient.open(volume));
-  await assert.rejects(NbdClient.open(volume));
+  await assert.rejects(NbdClient.open(volume), isTlsRefusal);
   open.use(await NbdClient.open(mine));
   assert.deepEqual((await client.call('status', {})).problems, []);
+});
+
+test('a request with a wrong magic number ends the connection, and is not carried out', async () => {
+  const volume = await newVolume(client, SIZE);
+  using nbd = await NbdClient.open(volume);
+  nbd.socket.write(Buffer.concat([requestBytes(WRITE, 0, 4).fill(0, 0, 1), Buffer.from('lost')]));
+  await assert.rejects(nbd.receive(16), /the connection is closed/);
+  using reader = await NbdClient.open(volume);
+  assert.deepEqual(await reader.read(0, 4), Buffer.alloc(4));
 });

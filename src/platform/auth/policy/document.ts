@@ -143,7 +143,7 @@ function readStatement(statement: unknown, index: number, attachment: Attachment
   if (effect !== 'Allow' && effect !== 'Deny')
     throw new PolicyError(
       `Effect of ${where} must be Allow or Deny.`,
-      /^(?:allow|deny)$/i.test(String(effect)) ? LEGACY_PARSING : undefined,
+      typeof effect === 'string' && /^(?:allow|deny)$/i.test(effect) ? LEGACY_PARSING : undefined,
     );
   return {
     id: sid === undefined || sid === '' ? String(index) : sid,

@@ -47,12 +47,22 @@ function parse(encoded: string): { readonly expiration: number; readonly conditi
   const { expiration, conditions } = policy as Readonly<Record<string, unknown>>;
   if (expiration === undefined) throw invalidPolicyDocument('Policy missing expiration.');
   const time = typeof expiration === 'string' && TIME.test(expiration) ? Date.parse(expiration) : Number.NaN;
-  if (Number.isNaN(time)) throw invalidPolicyDocument(`Invalid 'expiration' value: '${expiration}'`);
+  if (Number.isNaN(time))
+    throw invalidPolicyDocument(`Invalid 'expiration' value: '${scalarOf(expiration)}'`);
   if (!Array.isArray(conditions)) throw invalidPolicyDocument('Policy missing conditions.');
   return { expiration: time, conditions };
 }
 
 const TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z$/;
+
+type Scalar = string | number | boolean | null;
+
+/** Values are compared as text. Converting a list or an object can throw, as it does for `{"toString":0}`. */
+function scalarOf(json: unknown): Scalar {
+  if (typeof json === 'object' && json !== null)
+    throw invalidPolicyDocument('Invalid JSON: expected a string or a number, not a list or an object.');
+  return json as Scalar;
+}
 
 function checkCondition(condition: unknown, fields: Fields, checked: Checked): void {
   if (!Array.isArray(condition)) {
@@ -62,15 +72,16 @@ function checkCondition(condition: unknown, fields: Fields, checked: Checked): v
       throw invalidPolicyDocument(
         'Invalid Simple-Condition: Simple-Conditions must have exactly one property specified.',
       );
-    checkField(['eq', `$${entry[0]}`, entry[1]], fields, checked);
+    checkField(['eq', `$${entry[0]}`, scalarOf(entry[1])], fields, checked);
     return;
   }
   if (condition.length !== 3) throw invalidPolicyDocument('Invalid Condition: wrong number of arguments.');
-  if (String(condition[0]).toLowerCase() === 'content-length-range') limitSize(condition, checked);
-  else checkField(condition, fields, checked);
+  const terms = condition.map(scalarOf);
+  if (String(terms[0]).toLowerCase() === 'content-length-range') limitSize(terms, checked);
+  else checkField(terms, fields, checked);
 }
 
-function limitSize(condition: readonly unknown[], checked: Checked): void {
+function limitSize(condition: readonly Scalar[], checked: Checked): void {
   const [min, max] = condition
     .slice(1)
     .map((value) => (/^\d{1,15}$/.test(String(value)) ? Number(value) : -1));
@@ -81,7 +92,7 @@ function limitSize(condition: readonly unknown[], checked: Checked): void {
   checked.size = { min: Math.max(size.min, min), max: Math.min(size.max, max) };
 }
 
-function checkField(condition: readonly unknown[], fields: Fields, { covered }: Checked): void {
+function checkField(condition: readonly Scalar[], fields: Fields, { covered }: Checked): void {
   const [operator, field, expected] = condition.map(String) as [string, string, string];
   const name = field.slice(1).toLowerCase();
   const value = field.startsWith('$') ? fields.get(name) : undefined;
@@ -105,5 +116,5 @@ const comparisons: ReadonlyMap<string, Comparison> = new Map<string, Comparison>
 ]);
 
 const violated = (what: string) => accessDenied(`Invalid according to Policy: ${what}`);
-const failed = (condition: readonly unknown[]) =>
+const failed = (condition: readonly Scalar[]) =>
   violated(`Policy Condition failed: [${condition.map((each) => JSON.stringify(each)).join(', ')}]`);
