@@ -25,7 +25,8 @@ import { Front } from './front/front.ts';
 import { holdSingleServer } from './front/held.ts';
 import { createHsmHosts } from './front/hosts.ts';
 import { isWorthWaiting, waitForDatabase } from './front/postgres.ts';
-import { exitWithParent, FATAL_EXIT, listenToSupervisor } from './ipc.ts';
+import type { ServingFront } from './front/services.ts';
+import { DRILL_ARGUMENT, exitWithParent, FATAL_EXIT, listenToSupervisor } from './ipc.ts';
 
 /** Errors that a restart does not solve, because the operator must act first. */
 const REFUSALS = [
@@ -65,7 +66,9 @@ const supervisor = listenToSupervisor({
 });
 const settings = freezeSettings((await supervisor.settings) as unknown as Settings);
 const live = new LiveSettings(settings, () => supervisor.reload());
-const log = new JsonLog(settings.logLevel, (line) => process.stderr.write(line));
+const isDrill = process.argv[2] === DRILL_ARGUMENT;
+// The log names damaged objects, and a drill reports only counts.
+const log = new JsonLog(settings.logLevel, (line) => isDrill || process.stderr.write(line));
 const hsmHost = createHsmHosts(settings, () => supervisor.hsmHostWanted(), log);
 pairs.onLost = (lane) => supervisor.pairLost(lane);
 
@@ -98,6 +101,10 @@ async function drain(isStop: boolean): Promise<void> {
   process.exit(0);
 }
 
+async function drill(restored: ServingFront): Promise<void> {
+  await (await import('./drill/read-all.ts')).readAll(restored, supervisor.drill);
+}
+
 const wasReady = supervisor.wasReady();
 try {
   releaseStartReserve(settings.data);
@@ -106,6 +113,7 @@ try {
     live,
     { pairs, hsmHost, volumeHost, seal: seal.call, halt, wasServing: wasReady },
     log,
+    isDrill ? drill : undefined,
   );
   if (front !== undefined) supervisor.ready(front.addresses);
 } catch (thrown) {
@@ -114,6 +122,6 @@ try {
   const refusal = REFUSALS.some((kind) => error instanceof kind);
   log.error('the front did not start', refusal ? { reason: (error as Error).message } : { error });
   if (settings.store !== null && isWorthWaiting(error, wasReady)) process.exit(1);
-  if (refusal) await supervisor.refused((error as Error).message);
+  if (refusal || isDrill) await supervisor.refused((error as Error).message);
   process.exit(error instanceof EngineError ? 1 : FATAL_EXIT);
 }

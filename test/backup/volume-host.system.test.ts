@@ -10,10 +10,11 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { folderRepository, initRepository } from '../../src/backup/repository/folder.ts';
 import { verifyRepository } from '../../src/backup/verify.ts';
-import { callUnchecked } from '../../src/cli/operator-client.ts';
+import { callOperator, callUnchecked } from '../../src/cli/operator-client.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
 import { anyCaller, element, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
+import { establishCustodians, runApproved } from '../support/custodians.ts';
 import { isTlsRefusal, NbdClient } from '../support/nbd-client.ts';
 import { sql, startPostgres } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
@@ -157,6 +158,14 @@ test('after the loss of database and host, a restore has the same bytes, and fai
   assert.deepEqual(await client.read(0, SECOND.length), SECOND);
 });
 
+test('after the restore, the ledger equals a recount, and each block is charged once', async () => {
+  assert.deepEqual(await operator('RecountStorage'), { Corrected: 0 });
+  const charged = async () =>
+    (await callOperator(server.data, 'GetStorageUsage', {})).Accounts[0]?.BlockBytes ?? 0;
+  await until(async () => (await charged()) > 0);
+  assert.equal(Math.floor((await charged()) / (512 * 1024)), 2 + BLOCKS);
+});
+
 test('a hand-over pauses all nodes and the host, and the volumes move back into a folder with every write', async () => {
   const other = await start('other', ...store, ...backup, ...host.args);
   const handOver = (...args: string[]) => lockholm(['backup', 'hand-over', '--data', other.data, ...args]);
@@ -240,11 +249,18 @@ test('after a restore in place, volumes have their present content, and a new re
   };
   await assertPresent();
   await operator('PruneBackup');
+
+  // A drill and a single server read the volumes without the host, although the custodians have approved one.
+  await establishCustodians(server.data);
+  const settings = ['--data', server.data, '--seal', path('seal'), '--backup', path('second-repo')];
+  const env = { LOCKHOLM_STORE: 'postgres://lockholm@127.0.0.1:1/unreachable' };
+  const drill = await lockholm(['backup', 'drill', ...settings], { env });
+  assert.match(drill.stdout, /volumes: 1\n +content: 5\d\.\d MiB.*passed/s, drill.stdout + drill.stderr);
   await server.stop();
 
   const last = await lockholm(['backup', 'restore', path('second-repo'), '--data', path('last')]);
   assert.equal(last.code, 0, last.stderr);
   server = await start('last', '--backup', path('second-repo'));
-  await operator('PromoteServer', { UpToDate: true });
+  await runApproved(server.data, 'PromoteServer', { UpToDate: true });
   await assertPresent();
 });

@@ -66,6 +66,10 @@ const settingFiles = {
   objects: 'no file',
   objectsEndpoint: 'no file',
   objectsRegion: 'no file',
+  publicUrl: 'no file',
+  recoveryFolder: {
+    harmless: 'It belongs on a removable disk. The server cannot see it, so `init` and `doctor` check that.',
+  },
   s3Domain: 'no file',
   // The files that this URL names, and a password in it, count as `database-password` on the data disk.
   store: 'no file',

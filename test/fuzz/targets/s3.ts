@@ -6,7 +6,7 @@ import { parseLongXml, parseXml, type XmlNode } from '../../../src/platform/api/
 import { parseCors } from '../../../src/services/s3/model/buckets/cors.ts';
 import { parsePublicAccessBlock } from '../../../src/services/s3/model/buckets/public-access.ts';
 import { parseSize, parseTime } from '../../../src/services/s3/model/conditions.ts';
-import { parseBucketEncryption } from '../../../src/services/s3/model/encryption.ts';
+import { parseBucketEncryption, requestedEncryption } from '../../../src/services/s3/model/encryption.ts';
 import { parseLifecycle } from '../../../src/services/s3/model/lifecycle/lifecycle.ts';
 import { parseBucketLock, parseDate } from '../../../src/services/s3/model/lock.ts';
 import { decodeKey } from '../../../src/services/s3/model/names.ts';
@@ -42,6 +42,7 @@ const ofUrl = (parse: (request: S3Request) => unknown, seed: string) =>
   );
 
 const TAG = xml('Tag', xml('Key', 'a'), xml('Value', 'b'));
+const SSE = 'x-amz-server-side-encryption';
 const DATE = '2030-01-01T00:00:00Z';
 
 function readChunks(body: Buffer): Buffer[] {
@@ -71,6 +72,14 @@ export const s3Targets: Targets = {
     (text) => copySource(new HttpHead('PUT', '/', [COPY_SOURCE, text], '')),
     clientError,
     '/bucket/a%20b?versionId=null',
+  ),
+  'encryption context': ofBytes(
+    (json) =>
+      requestedEncryption(
+        new HttpHead('PUT', '/', [SSE, 'aws:kms', `${SSE}-context`, json.toString('base64')], ''),
+      ),
+    clientError,
+    '{"a":"b"}',
   ),
   range: ofText((text) => parseRange(text, 100), clientError, 'bytes=1-5', 'bytes=-5'),
   'size in a condition': ofText((text) => parseSize(text, 'a'), clientError, '12'),

@@ -18,6 +18,7 @@ import { parsePerson } from '../../../src/custody/person-name.ts';
 import { NAME_SIZE, parseHeader } from '../../../src/engine/protocol/ciphertext.ts';
 import { parsePolicy } from '../../../src/platform/auth/policy/document.ts';
 import { parseResourceArn } from '../../../src/platform/service/resource.ts';
+import { requireIdentityPolicy } from '../../../src/services/iam/identity-policy.ts';
 import { parseDocument } from '../../../src/services/kms/attestation/document.ts';
 import { parseImportToken } from '../../../src/services/kms/import-token.ts';
 import { parseCiphertext } from '../../../src/services/kms/key-stores/external/ciphertext.ts';
@@ -119,7 +120,8 @@ export const valueTargets: Targets = {
     clientError,
     JSON.stringify([KEY_ARN, 'a'.repeat(64)]),
   ),
-  'identity policy': ofText((text) => parsePolicy(text, 'new-identity'), policyError, policy({})),
+  'identity policy': ofText((text) => parsePolicy(text, 'identity'), policyError, policy({})),
+  'managed policy': ofText((text) => [requireIdentityPolicy(text, 'managed', 6144)], clientError, policy({})),
   'key policy': ofText((text) => parsePolicy(text, 'key'), policyError, policy({ Principal })),
   'resource policy': ofText((text) => parsePolicy(text, 'resource'), policyError, policy({ Principal })),
   'trust policy': ofText(

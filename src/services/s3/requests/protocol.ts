@@ -109,7 +109,9 @@ export class S3Protocol implements Protocol {
     this.#home = home;
     this.#domain = domain;
     this.#bound = new Map(bindOperations(service).map((bound) => [bound.operation.name, bound]));
-    this.authenticator = { authenticate: (...request) => this.#authenticate(signatures, ...request) };
+    this.authenticator = {
+      authenticate: (head, service, hash) => this.#authenticate(signatures, head, service, hash),
+    };
   }
 
   route(head: HttpHead): Route | ServiceError | undefined {
