@@ -24,6 +24,7 @@ import { decodeReceipt } from '../../../src/hsm/protocol/receipts.ts';
 import { parseCode } from '../../../src/hsm/unlock/code.ts';
 import { template, wanted } from '../../../src/hsm-bridge/rpc/attributes.ts';
 import { mechanism } from '../../../src/hsm-bridge/rpc/mechanisms.ts';
+import type { Argument } from '../../../src/hsm-bridge/rpc/values.ts';
 import { toFront, toHost } from '../../../src/hsm-host/messages.ts';
 import { parsePeerIdentity } from '../../../src/hsm-host/preshared-key.ts';
 import { parseEntry } from '../../../src/log/tree/verify.ts';
@@ -63,6 +64,7 @@ const { log } = readVectors<{ log: { key: string; checkpoint: string } }>('log-t
 const approvals = readVectors<{ cases: { file: object }[] }>('approvals').cases.map(({ file }) => file);
 const sized = (bytes: Buffer): Buffer => Buffer.concat([be(4, bytes.length), bytes]);
 const approved = parseSignedFile(JSON.stringify(approvals[0]));
+const P11_KIT_VERSION = 0;
 const CKK_EC = 3;
 
 interface Codec {
@@ -110,9 +112,9 @@ function ofMessages(
   return ofBytes((input) => codecs[input[0] ?? -1]?.read(new Reader(input, 1)), frameError, ...seeds);
 }
 
-const ofArgument = (codec: Codec, seed: string): Target =>
+const ofArgument = (codec: Argument<unknown>, seed: string): Target =>
   ofBytes(
-    (input) => codec.read(new Reader(input)),
+    (input) => codec.read(new Reader(input), P11_KIT_VERSION),
     (error) => frameError(error) || errorNamed('CallError')(error),
     hex(seed),
   );
