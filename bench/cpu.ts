@@ -34,12 +34,12 @@ export const cpuSeconds = (...roots: readonly number[]): number | undefined => {
     size = tree.size;
     for (const { pid, parent } of processes) if (tree.has(parent)) tree.add(pid);
   }
-  const ticks = processes.filter(({ pid }) => tree.has(pid)).reduce((sum, process) => sum + process.ticks, 0);
+  // PostgreSQL's processes end when their connections are idle, and their time then moves to their parent.
+  const ticks = processes
+    .filter(({ pid }) => tree.has(pid))
+    .reduce((sum, process) => sum + process.ticks + process.reapedTicks, 0);
   return ticks / TICKS_PER_SECOND;
 };
-
-/** Returns the CPU seconds used by the children of a process that have exited. */
-export const reapedSeconds = (pid: number): number => (readProcess(pid)?.reapedTicks ?? 0) / TICKS_PER_SECOND;
 
 /** Returns the peak resident memory of the largest child of the supervisor, which is the front. */
 export function peakMib(pid: number): number {

@@ -15,7 +15,7 @@ import { startPostgres } from '../test/support/postgres.ts';
 import { startProcess, type TestServer } from '../test/support/server.ts';
 import { checkOut } from './against.ts';
 import { credentialsIn } from './contenders/lockholm.ts';
-import { cpuSeconds, reapedSeconds } from './cpu.ts';
+import { cpuSeconds } from './cpu.ts';
 import { projectPath } from './paths.ts';
 import { type Credentials, call, type Input } from './requests.ts';
 import { quantile } from './results.ts';
@@ -85,7 +85,7 @@ async function measure({ name, checkout }: Subject, keys: number): Promise<void>
   const postmaster =
     postgres && Number.parseInt(readFileSync(join(postgres.data, 'postmaster.pid'), 'utf8'), 10);
   // The backends of the earlier node exit during the start.
-  const databaseCpu = () => (postmaster ? (cpuSeconds(postmaster) ?? 0) + reapedSeconds(postmaster) : 0);
+  const databaseCpu = () => (postmaster ? (cpuSeconds(postmaster) ?? 0) : 0);
   const args = postgres ? ['--store', postgres.url, '--seal', seal] : [];
   const start = () =>
     startProcess({ data, args, ...(checkout && { program: join(checkout, 'src', 'main.ts') }) });

@@ -85,6 +85,8 @@ const FRONT_FLAGS = [
   // On a large machine, V8 lets the heap grow to four times what is live, and gives each thread 128 MiB for new objects.
   '--heap-growing-percent=50',
   '--max-semi-space-size=16',
+  // Few new objects survive, so helper threads would spend more time waiting for each other than collecting.
+  '--no-parallel-scavenge',
 ];
 
 /** Starts the engines and the front. Throws SealError, before starting either, if the seal cannot be used. */

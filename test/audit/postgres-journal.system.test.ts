@@ -109,7 +109,7 @@ describe('nodes that share a journal', () => {
     let deliver: (() => Promise<unknown>) | undefined;
     const journal = await open({
       async query(sql, values) {
-        if (deliver || !sql.includes('log_append')) return database.query(sql, values);
+        if (deliver || !JSON.stringify(sql).includes('log_append')) return database.query(sql, values);
         deliver = () => database.query(sql, values);
         throw new Error('no answer');
       },

@@ -4,7 +4,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 
 /** ReadyForQuery, the last message of an answer. It follows the commit. */
 const READY = 'Z\0\0\0\x05I';
-const WRITES = ['FROM lockholm.commit_group', 'lockholm.log_append', 'lockholm.log_extend'];
+const WRITES = ['lockholm.commit_group', 'lockholm.log_append', 'lockholm.log_extend'];
 
 export class Link {
   /** The answer to one in so many writes is lost. 0 loses none. */

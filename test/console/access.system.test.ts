@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { apiOf, checkPage, goTo, startConsole } from '../support/console.ts';
-import { choose, field, openDialog, row, sees, submit } from '../support/console-forms.ts';
+import { button, choose, field, openDialog, row, sees, submit } from '../support/console-forms.ts';
 import { requirePrograms } from '../support/programs.ts';
 
 await requirePrograms('chromium');
@@ -149,4 +149,24 @@ test('a list of 10,000 items can be searched and sorted, and recovers from an er
   await page.getByRole('link', { name: 'u9999' }).waitFor();
   await page.getByRole('searchbox', { name: 'Find users' }).fill('u4321');
   await page.getByRole('link', { name: 'u4321' }).waitFor();
+});
+
+test('a list of users keeps its narrowed rights, warns before it loses them, and refuses *', async (t) => {
+  const own = { Effect: 'Allow', Principal: { AWS: 'arn:aws:iam::000000000000:root' }, Resource: '*' };
+  const Statement = [
+    { ...own, Action: 'kms:*' },
+    { ...own, Sid: 'KeyUsers', Action: 'kms:Encrypt' },
+  ];
+  const { KeyMetadata } = await json<{ KeyMetadata: { KeyId: string } }>('kms', 'TrentService.CreateKey', {
+    Policy: JSON.stringify({ Version: '2012-10-17', Statement }),
+  });
+  const page = await open(t, `/keys/${KeyMetadata.KeyId}`);
+  const dialog = await openDialog(page, 'Add users');
+  await sees(dialog, 'They will be allowed: Encrypt.');
+  await field(dialog, 'Other principals').fill('*');
+  await sees(dialog, 'would allow every account');
+  assert.ok(await button(dialog, 'Add').isDisabled());
+  await submit(dialog, 'Cancel');
+  await row(page, 'This account').getByRole('checkbox').check();
+  await sees(await openDialog(page, 'Remove users'), 'Later users would also be allowed Decrypt');
 });

@@ -155,26 +155,6 @@ test("the policy editor shows the server's errors, keeps its text, and notices a
   assert.match((await kms('GetKeyPolicy', { KeyId })).Policy ?? '', /From the browser/);
 });
 
-test('a list of users keeps its narrowed rights, warns before it loses them, and refuses *', async (t) => {
-  const own = { Effect: 'Allow', Principal: { AWS: 'arn:aws:iam::000000000000:root' }, Resource: '*' };
-  const Statement = [
-    { ...own, Action: 'kms:*' },
-    { ...own, Sid: 'KeyUsers', Action: 'kms:Encrypt' },
-  ];
-  const { KeyId } = await createKey('narrow', {
-    Policy: JSON.stringify({ Version: '2012-10-17', Statement }),
-  });
-  const page = await open(t, `/keys/${KeyId}`);
-  const dialog = await openDialog(page, 'Add users');
-  await sees(dialog, 'They will be allowed: Encrypt.');
-  await field(dialog, 'Other principals').fill('*');
-  await sees(dialog, 'would allow every account');
-  assert.ok(await button(dialog, 'Add').isDisabled());
-  await submit(dialog, 'Cancel');
-  await row(page, 'This account').getByRole('checkbox').check();
-  await sees(await openDialog(page, 'Remove users'), 'Later users would also be allowed Decrypt');
-});
-
 test('rotation, aliases, tags and grants can be changed', async (t) => {
   const { KeyId } = await createKey('busy');
   await createUser('gil', []);

@@ -207,7 +207,10 @@ for (const kind of tokenKinds)
       setPin(token.pin, 1);
       cpSync(join(data, 'seal'), join(site.folder, 'copy'));
       const drill = 'backup drill --config lockholm.yaml --data data --seal copy --backup none'.split(' ');
-      assert.match((await lockholm(drill, { cwd: site.folder, env: environment })).stderr, /refused the PIN/);
+      assert.match(
+        (await lockholm(drill, { cwd: site.folder, env: { ...environment } })).stderr,
+        /refused the PIN/,
+      );
       const marked = statSync(join(data, 'seal-pin-refused')).mtimeMs;
       await sendShares(data, 'ana', 'ben');
       await sealWhen(data, () => existsSync(join(data, 'front-lock.pid')));

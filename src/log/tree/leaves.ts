@@ -22,16 +22,16 @@ const newRun = (first: number): LeafRun => ({
   accounts: [],
 });
 
-function digestAccount(event: EncodedEvent & { readonly facts?: EntryFacts }): string {
-  if (event.facts?.type === 'AwsApiCall' && event.facts.errorCode === undefined) return event.facts.account;
+function digestAccount(event: EncodedEvent, facts?: EntryFacts): string {
+  if (facts?.type === 'AwsApiCall' && facts.errorCode === undefined) return facts.account;
   return isDigested(event) ? entryAccount(event) : '';
 }
 
 const endOf = ({ first, accounts }: LeafRun): number => first + accounts.length;
 
-function addLeaf(run: LeafRun, entry: JournalEntry): void {
+function addLeaf(run: LeafRun, entry: JournalEntry, facts?: EntryFacts): void {
   run.hashes.write(leafText(entry.envelope), run.accounts.length * HASH_SIZE, 'latin1');
-  run.accounts.push(digestAccount(entry));
+  run.accounts.push(digestAccount(entry, facts));
 }
 
 /** Hashing each entry while the follower has it in memory costs far less than reading the entries back. */
@@ -44,7 +44,7 @@ export class Leaves {
   }
 
   /** Keeps the leaf of an entry. After a skipped entry, the earlier leaves are dropped. */
-  readonly add = (entry: JournalEntry): void => {
+  readonly add = (entry: JournalEntry, facts?: EntryFacts): void => {
     let run = this.#recent.at(-1);
     const next = run ? endOf(run) : entry.index;
     if (entry.index < next) return;
@@ -53,7 +53,7 @@ export class Leaves {
       run = newRun(entry.index);
       if (this.#recent.push(run) > RECENT_RUNS) this.#recent.shift();
     }
-    addLeaf(run, entry);
+    addLeaf(run, entry, facts);
   };
 
   /** Yields the entries before `to`. It ends early if the journal lacks one. */

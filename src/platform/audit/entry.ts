@@ -88,14 +88,14 @@ const LEAF_PREFIX = Buffer.of(0);
 export const leafText = (envelope: Uint8Array): string =>
   hash('sha256', Buffer.concat([LEAF_PREFIX, envelope]), 'latin1');
 
+const QUOTE = 0x22;
 const ID_FIELD = Buffer.from('"id":"');
 /** Event ids contain no escapes, so the text between the quotes is the id. */
 export function eventId(envelope: Buffer): string {
   const at = envelope.indexOf(ID_FIELD) + ID_FIELD.length;
-  return envelope.toString('latin1', at, envelope.indexOf('"', at));
+  return envelope.toString('latin1', at, envelope.indexOf(QUOTE, at));
 }
 
-const QUOTE = 0x22;
 const ACCOUNT_AT = '{"account":"'.length;
 /** Returns the account whose log an event is in, which is the first member of every envelope. */
 export function entryAccount(event: { readonly envelope: Uint8Array }): string {
@@ -112,15 +112,17 @@ export function entryTime(event: { readonly envelope: Uint8Array }): number {
 }
 
 const OWN_TYPE = Buffer.from('"type":"LockholmEvent"');
+/** A search stops at every occurrence of its first byte, so it is several times faster without the quote. */
+const OWN_WORD = Buffer.from('LockholmEvent');
 /** Whether an event has the type LockholmEvent. */
 export const isOwnEvent = (event: { readonly envelope: Uint8Array }): boolean =>
-  view(event.envelope).lastIndexOf(OWN_TYPE) !== -1;
+  envelopeIncludes(event, OWN_WORD) && envelopeIncludes(event, OWN_TYPE);
 
 export const ENTRY_LOST = 'EntryLost';
 const LOST_NAME = Buffer.from(`"name":"${ENTRY_LOST}"`);
 /** Whether a repair has put this entry in the place of a damaged one. */
 export const isLostEntry = (event: { readonly envelope: Uint8Array }): boolean =>
-  envelopeIncludes(event, LOST_NAME) && isOwnEvent(event);
+  isOwnEvent(event) && envelopeIncludes(event, LOST_NAME);
 
 /** The facts of an entry that subscribers of the journal use. */
 export type EntryFacts = Pick<
@@ -163,9 +165,9 @@ export function entryFacts(entry: JournalEntry | (EncodedEvent & { facts?: Entry
     type: envelope.type,
     source: envelope.source,
     account: envelope.account,
-    ...(envelope.shared === undefined ? {} : { shared: envelope.shared }),
+    shared: envelope.shared,
     name: body?.eventName ?? envelope.name,
-    ...(envelope.errorCode === undefined ? {} : { errorCode: envelope.errorCode }),
+    errorCode: envelope.errorCode,
     uses: (body?.uses ?? envelope.uses).map(keyUse),
     resources: body?.resources ?? envelope.resources,
     additionalEventData: body?.additionalEventData ?? null,
@@ -184,7 +186,7 @@ function callerIn({ body }: { readonly body: Uint8Array }): Pick<EntryFacts, 'ac
   const bytes = view(body);
   const at = bytes.lastIndexOf(ACCESS_KEY_FIELD);
   if (at === -1) return {};
-  const textAt = (start: number): string => bytes.toString('latin1', start, bytes.indexOf('"', start));
+  const textAt = (start: number): string => bytes.toString('latin1', start, bytes.indexOf(QUOTE, start));
   return {
     accessKeyId: textAt(at + ACCESS_KEY_FIELD.length),
     principalId: textAt(bytes.indexOf(PRINCIPAL_FIELD, at) + PRINCIPAL_FIELD.length),

@@ -11,8 +11,8 @@ import { repeatSerially } from '../../core/repeat.ts';
 import type { Store } from '../database/contract.ts';
 import type { Leader } from '../database/leader.ts';
 import type { LogAuthenticator, RowAuthenticator, Rows } from '../database/rows-contract.ts';
-import type { EncodedEvent, EventFacts, JournalEntry } from './contract.ts';
-import { DERIVED_ROW_REFUSED } from './follower/follower.ts';
+import type { EncodedEvent, EventFacts } from './contract.ts';
+import { DERIVED_ROW_REFUSED, type EntryListener } from './follower/follower.ts';
 import type { BlockJournal } from './journal/journal.ts';
 import { retryWhileFull } from './journal/retry-full-journal.ts';
 import { journalWork } from './leader-work.ts';
@@ -44,7 +44,7 @@ export interface Audit extends Views {
   /** Does the leader's work whenever this node leads. MUST be called once, after `begin`. Returns how to stop it. */
   lead(rows: Rows): () => Promise<void>;
   /** Calls `listener` with the entries that the views read: see `FollowerParts.onEntry`. Returns how to stop that. */
-  watchEntries(listener: (entry: JournalEntry) => void): () => void;
+  watchEntries(listener: EntryListener): () => void;
   /** Ends all work that needs the authenticator, and numbers the last events. */
   finish(): Promise<void>;
 }
@@ -80,7 +80,7 @@ export function openAudit(options: AuditOptions): Audit {
   const record = (name: string, facts: JsonObject) =>
     journal.append(encodeEvent(lockholmEvent(name, home, clock.now(), facts)));
   let begun: RowAuthenticator | undefined;
-  const listeners = new Set<(entry: JournalEntry) => void>();
+  const listeners = new Set<EntryListener>();
   let refusedAt = Number.NEGATIVE_INFINITY;
   const { views, follower } = createViews({
     ...options,
@@ -88,8 +88,8 @@ export function openAudit(options: AuditOptions): Audit {
       authenticate: (rows) => assertDefined(begun, 'authenticator').authenticate(rows),
       verify: (rows) => assertDefined(begun, 'authenticator').verify(rows),
     },
-    onEntry(entry) {
-      for (const listener of listeners) listener(entry);
+    onEntry(entry, facts) {
+      for (const listener of listeners) listener(entry, facts);
     },
     onDamage(error) {
       if (performance.now() - refusedAt < REFUSAL_MS) return;

@@ -15,13 +15,15 @@ import { coalesceRuns } from '../../database/coalesce-runs.ts';
 import { retryConflicts } from '../../database/conflict.ts';
 import { StoreError } from '../../database/contract.ts';
 import { type JournalEntry, JournalError, type ReadFilter, type ServerJournal } from '../contract.ts';
-import { isOwnEvent, leafHash } from '../entry.ts';
+import { type EntryFacts, isOwnEvent, leafHash } from '../entry.ts';
 import { Fold, type Reducer, rangeOf } from './fold.ts';
 import { DamagedPageError, isInRange, type Place } from './pages.ts';
 import { type Snapshot, Snapshots, type SnapshotsOptions } from './snapshots.ts';
 
 /** A node journals this to make the leader look for damaged pages. */
 export const DERIVED_ROW_REFUSED = 'DerivedRowRefused';
+
+export type EntryListener = (entry: JournalEntry, facts: EntryFacts) => void;
 
 export interface FollowerParts extends SnapshotsOptions {
   readonly journal: Pick<ServerJournal, 'read' | 'catchUp' | 'size' | 'first'>;
@@ -34,7 +36,7 @@ export interface FollowerParts extends SnapshotsOptions {
   /** Called before a save hides that the journal was shorter than the snapshot. */
   readonly recordMissing?: (missingEntries: number) => Promise<void>;
   /** Called with each entry that is applied. Entries can be repeated or skipped when another node saves. */
-  readonly onEntry?: (entry: JournalEntry) => void;
+  readonly onEntry?: EntryListener;
 }
 
 /** A save is due at these numbers. They bound the entries to read after a kill, and the memory. */
@@ -207,9 +209,9 @@ export class Follower {
     for await (const entry of journal.read(this.#recent.next, filter)) {
       if (filter !== undefined && !isOwnEvent(entry)) continue;
       if (this.#isFull || count++ === STEP_ENTRIES) return;
-      const { name, type } = this.#recent.add(entry);
-      if (name === DERIVED_ROW_REFUSED && type === 'LockholmEvent') this.#mayBeDamaged = true;
-      onEntry?.(entry);
+      const facts = this.#recent.add(entry);
+      if (facts.name === DERIVED_ROW_REFUSED && facts.type === 'LockholmEvent') this.#mayBeDamaged = true;
+      onEntry?.(entry, facts);
     }
     if (this.#recent.next < journal.first) this.#recent.addGap(clock.now());
     this.#recent.next = Math.max(this.#recent.next, size);

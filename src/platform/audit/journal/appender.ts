@@ -121,7 +121,11 @@ export class Appender {
     try {
       const data = encodeBatch(header, events, this.#parts.store.compressesBatches);
       const mac = batchMac(writer.name, writer.key, data);
-      this.own.set(data, { header, events, bytes: data.length });
+      this.own.set(data, {
+        header,
+        events,
+        bytes: events.reduce((sum, event) => sum + recordSize(event), 0),
+      });
       isSent = true;
       const result = await send({ data, mac });
       writer.settle(header.number, 'stored');

@@ -1,8 +1,11 @@
 /**
- * Delays a write for up to a millisecond until enough events have arrived. A small write takes as long as a large one,
+ * Delays a write until enough events have arrived. A small write takes as long as a large one,
  * and all later events wait for it. (PostgreSQL has the same in `commit_delay`.)
  */
-const DELAY_MS = 1;
+
+/** The delay is a millisecond for each so many expected events, so only a busy server waits longer than one. */
+const EVENTS_PER_MS = 8;
+const MAX_DELAY_MS = 5;
 
 /** Adapts the target batch size to the current load. */
 export class CommitDelay {
@@ -18,7 +21,7 @@ export class CommitDelay {
     if (events.length < this.#enough) {
       await new Promise<void>((resolve) => {
         this.#begin = resolve;
-        setTimeout(resolve, DELAY_MS);
+        setTimeout(resolve, Math.min(Math.ceil(this.#enough / EVENTS_PER_MS), MAX_DELAY_MS));
       });
       this.#begin = undefined;
     }

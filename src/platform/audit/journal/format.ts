@@ -13,6 +13,8 @@ import { SALT_SIZE } from '../event-buffers.ts';
 export const BATCH_MAX = 64 * MIB;
 export const BLOCK_MAX = MIB;
 const RECORD_HEAD = 8;
+/** Setting up the compressor costs more than a smaller batch would save. */
+const COMPRESS_FROM = 8192;
 const FASTEST = { params: { [constants.ZSTD_c_compressionLevel]: 1 } };
 
 /** The first byte of a Zstandard frame (RFC 8878, section 3.1.1). An uncompressed batch begins with 0. */
@@ -106,7 +108,7 @@ export function encodeBatch(header: BatchHeader, events: readonly LogRecord[], c
   // Compression can enlarge its input a little.
   if (bytes.length > BATCH_MAX - MIB) throw new RangeError('the events of one call have at most 63 MiB');
   bytes.write(text, bytes.writeUInt32BE(text.length), 'latin1');
-  return compresses ? zstdCompressSync(bytes, FASTEST) : bytes;
+  return compresses && bytes.length >= COMPRESS_FROM ? zstdCompressSync(bytes, FASTEST) : bytes;
 }
 
 /** The MAC MUST have been verified. */

@@ -23,6 +23,7 @@ import {
   type ReadFilter,
   type ServerJournal,
 } from '../contract.ts';
+import { isOwnEvent } from '../entry.ts';
 import { type EventAccount, JOURNAL_TAMPERED, lockholmEvent } from '../lockholm-event.ts';
 import { Appender, type AppendFence, journalFailure } from './appender.ts';
 import type { Head } from './format.ts';
@@ -173,7 +174,8 @@ export class BlockJournal implements ServerJournal {
     for (let next = Math.max(index, this.first); next < this.size; next = this.first) {
       try {
         for (let run = this.#recent.from(next); run !== undefined; run = this.#recent.from(next)) {
-          for (const entry of run) if (filter === undefined || entry.facts === undefined) yield entry;
+          for (const entry of run)
+            if (filter === undefined || (entry.facts === undefined && isOwnEvent(entry))) yield entry;
           next += run.length;
         }
         for await (const entry of this.#open.reader.read(next, filter)) {

@@ -6,8 +6,8 @@ import { BATCH_PAGE_BYTES, type BatchRange, type BatchSource } from './store.ts'
 import { WriterStates } from './writers.ts';
 
 /**
- * The batches that this process has encoded, by their bytes. If a store returns the very same object, the batch has
- * never left the memory, and need not be verified or decoded.
+ * The batches that this process has encoded, by their bytes. If a store returns the very same object, the batch is
+ * unchanged, and need not be verified or decoded.
  */
 export type OwnBatches = WeakMap<Uint8Array, DecodedBatch>;
 

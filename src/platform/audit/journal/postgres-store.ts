@@ -1,10 +1,11 @@
 /** The journal's store in PostgreSQL, which all nodes of a database share: docs/formats/journal-postgres.md. */
 import { MIB } from '../../../core/lru-cache.ts';
 import type { LogBatch, RowRef } from '../../database/contract.ts';
-import type { Queryable } from '../../database/postgres/database.ts';
+import { prepare, type Queryable } from '../../database/postgres/database.ts';
 import type { PostgresStore } from '../../database/postgres/store.ts';
 import { type AccountRange, JournalError, type ReadFilter } from '../contract.ts';
 import { BATCH_MAX, BLOCK_MAX } from './format.ts';
+import { SentBatches } from './sent-batches.ts';
 import {
   BATCH_PAGE_BYTES,
   type BatchRange,
@@ -28,6 +29,7 @@ const bounded = (column: string, bytes: number): string =>
   `CASE WHEN octet_length(${column}) <= ${bytes} THEN ${column} ELSE '' END AS ${column}`;
 const MAC_COLUMN = bounded('mac', 64);
 
+const APPEND = prepare('SELECT lockholm.log_append($1, $2, $3, $4) WHERE lockholm.require_opening($5)');
 const HEAD = `SELECT ${bounded('content', HEAD_MAX)}, ${MAC_COLUMN},
   (SELECT min(id) FROM lockholm.log_batch) AS oldest, (SELECT max(id) FROM lockholm.log_batch) AS newest
   FROM lockholm.log_head WHERE lockholm.require_primary()`;
@@ -118,11 +120,16 @@ export class PostgresJournalStore extends Reads implements JournalStore {
   /** A segment is a partition, and PostgreSQL plans slowly if there are many. */
   readonly isSegmentFull = false;
   readonly #rows: Pick<PostgresStore, 'database' | 'gate' | 'cut'>;
+  readonly #sent = new SentBatches();
 
   /** With `transaction`, it reads and extends the journal there. */
   constructor(rows: Pick<PostgresStore, 'database' | 'gate' | 'cut'>, transaction?: Queryable) {
     super(transaction ?? rows.database);
     this.#rows = rows;
+  }
+
+  override async readBatches(range: BatchRange) {
+    return (await super.readBatches(range)).map((batch) => this.#sent.recognise(batch));
   }
 
   async createHead({ content, mac }: HeadRow) {
@@ -136,11 +143,12 @@ export class PostgresJournalStore extends Reads implements JournalStore {
   /** The pool repeats a statement whose answer was lost. Numbering drops the second copy. */
   async append({ data, mac }: LogBatch, fence?: RowRef) {
     const { database, gate } = this.#rows;
-    const sql = 'SELECT lockholm.log_append($1, $2, $3, $4) WHERE lockholm.require_opening($5)';
-    await database.query(sql, () => [data, mac, fence?.table, fence?.id, gate.opening]);
+    this.#sent.add({ data, mac });
+    await database.query(APPEND, () => [data, mac, fence?.table, fence?.id, gate.opening]);
   }
 
   commit<T>(batch: LogBatch, send: (batch: LogBatch) => Promise<T>): Promise<T> {
+    this.#sent.add(batch);
     return send(batch);
   }
 

@@ -97,7 +97,7 @@ export interface JournalCut {
 }
 
 export interface JournalStore extends BatchSource, BlockSource {
-  /** Whether batches are worth compressing, although they live for only a second. */
+  /** Whether large batches are worth compressing, although they live for only a second. */
   readonly compressesBatches: boolean;
   /** Whether the next block should begin a segment, although the last one is not a day old. */
   readonly isSegmentFull: boolean;

@@ -1,7 +1,12 @@
 /**
- * The pool of connections to PostgreSQL. Nothing may depend on session state, such as named statements, `SET`, `LISTEN`
- * or session locks, because PgBouncer gives each transaction another connection.
+ * The pool of connections to PostgreSQL. Nothing may depend on session state, such as `SET`, `LISTEN` or session
+ * locks, because PgBouncer gives each transaction another connection.
+ *
+ * Frequent statements are prepared, which saves parsing and planning them. A pooler that does not follow prepared
+ * statements makes the database refuse one as unknown or as a duplicate, before it runs. The pool then sends it again
+ * as text, and prepares no more. A name is derived from its text, so another client's statement of that name is the same.
  */
+import { hash } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import pg from 'pg';
 import { TrustMaterial } from '../../files/trust/material.ts';
@@ -12,6 +17,17 @@ import { diagnose } from './failures.ts';
 const CONNECTIONS = 10;
 const RETRY_MS = 100;
 const TRANSACTION_STATEMENT_MS = 60_000;
+
+export interface Prepared {
+  readonly name: string;
+  readonly text: string;
+}
+
+/** Names a statement after the first function that it calls. Its plan MUST NOT depend on the size of a table. */
+export const prepare = (text: string): Prepared => ({
+  name: `${/lockholm\.\w{1,30}/.exec(text)} ${hash('sha256', text).slice(0, 16)}`,
+  text,
+});
 
 export interface Queryable {
   /** Returns the statement's rows, with `bigint` as a string and `bytea` as a Buffer. Rejects with StoreError. */
@@ -39,6 +55,7 @@ export class Database implements Queryable {
   readonly #busy = new Set<pg.PoolClient>();
   #failure: StoreError | undefined;
   #closing: Promise<void> | undefined;
+  #mayPrepare = true;
 
   /** Connects on first use. Throws if a certificate's file cannot be read. */
   constructor(address: PostgresAddress) {
@@ -79,12 +96,18 @@ export class Database implements Queryable {
    * have passed, so it MUST be safe to run twice. If `values` is a function, it is called for each attempt.
    */
   query<T>(
-    sql: string,
+    sql: string | Prepared,
     values: readonly unknown[] | (() => readonly unknown[]) = [],
     waitMs = DATABASE_WAIT_MS,
   ): Promise<T[]> {
     return this.#retry(waitMs, async (client, remainingMs) => {
-      const rows = await send<T>(client, sql, typeof values === 'function' ? values() : values, remainingMs);
+      const statement = typeof sql === 'string' || this.#mayPrepare ? sql : sql.text;
+      const rows = await send<T>(
+        client,
+        statement,
+        typeof values === 'function' ? values() : values,
+        remainingMs,
+      );
       this.#release(client, false);
       return rows;
     });
@@ -159,6 +182,7 @@ export class Database implements Queryable {
         const { error, kind } = this.#diagnose(cause);
         // An earlier attempt may have been applied, so `full` would promise too much.
         if (isInDoubt && error.code === 'full') throw new StoreError('unavailable', error.message);
+        if (kind === 'unprepared' && remaining() > 0) continue;
         if (kind === 'gated' && this.#checking && remaining() > 0) continue;
         if (kind !== 'transient' || remaining() < 2 * RETRY_MS) throw error;
         isInDoubt ||= client !== undefined;
@@ -177,6 +201,7 @@ export class Database implements Queryable {
   #diagnose(cause: unknown): ReturnType<typeof diagnose> {
     if (this.#failure) return { error: this.#failure, kind: 'fatal' };
     const found = diagnose(cause, this.name);
+    if (found.kind === 'unprepared') this.#mayPrepare = false;
     if (found.kind === 'gated')
       this.#checking ??= this.onGated?.().finally(() => {
         this.#checking = undefined;
@@ -193,10 +218,16 @@ export class Database implements Queryable {
   }
 }
 
-function send<T>(client: pg.PoolClient, sql: string, values: readonly unknown[], ms: number): Promise<T[]> {
+function send<T>(
+  client: pg.PoolClient,
+  sql: string | Prepared,
+  values: readonly unknown[],
+  ms: number,
+): Promise<T[]> {
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => reject(new Error('it did not answer in time')), ms);
-    client.query(sql, values as unknown[], (error, result) => {
+    const statement = typeof sql === 'string' ? { text: sql } : sql;
+    client.query({ ...statement, values: values as unknown[] }, (error, result) => {
       clearTimeout(timer);
       if (error) reject(error);
       else resolve(result.rows as T[]);

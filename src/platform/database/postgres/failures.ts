@@ -7,15 +7,16 @@ interface Rule {
   readonly code: StoreErrorCode;
   /**
    * `transient`: the statement may succeed on another connection. `gated`: it may succeed once the node has checked that
-   * the database has lost nothing. `fatal`: the node must stop.
+   * the database has lost nothing. `unprepared`: it may succeed as text. `fatal`: the node must stop.
    */
-  readonly kind: 'transient' | 'gated' | 'refused' | 'fatal';
+  readonly kind: 'transient' | 'gated' | 'unprepared' | 'refused' | 'fatal';
   readonly advice?: string;
 }
 
 const transient: Rule = { code: 'unavailable', kind: 'transient' };
 const refused: Rule = { code: 'unavailable', kind: 'refused' };
 const gated: Rule = { code: 'unavailable', kind: 'gated' };
+const unprepared: Rule = { code: 'unavailable', kind: 'unprepared' };
 const badTls: Rule = { ...refused, advice: 'Check sslmode and sslrootcert in the URL' };
 const noPassword: Rule = {
   ...refused,
@@ -29,10 +30,12 @@ const rules: ReadonlyMap<string, Rule> = new Map<string, Rule>([
   ['23505', { code: 'conflict', kind: 'refused' }],
   // The server is a standby. After a failover, a new connection reaches the primary.
   ['25006', transient],
+  ['26000', unprepared],
   ['28', { ...refused, advice: 'Check the user and the password' }],
   ['3D000', { ...refused, advice: 'Create it with CREATE DATABASE' }],
   ['40', transient],
   ['42501', { ...refused, advice: 'Make the user the owner of the database' }],
+  ['42P05', unprepared],
   ['53', transient],
   ['53100', { code: 'full', kind: 'refused', advice: 'Give the database more disk space' }],
   ['57', transient],

@@ -1,5 +1,6 @@
 /** A store in PostgreSQL, for several nodes. Format: docs/formats/store-postgres.md. */
 import { randomUUID } from 'node:crypto';
+import { EventLoopBatch } from '../../../core/event-loop-batch.ts';
 import { checkChange, checkId, checkLimit, checkPosition, checkPrefix, checkTable } from '../check.ts';
 import {
   type AccountUsage,
@@ -19,7 +20,7 @@ import { newestSchema } from '../sqlite/migrate.ts';
 import type { PostgresAddress } from './address.ts';
 import { CommitQueue, type Outcome } from './commits.ts';
 import { openCut, type PostgresCut } from './cut.ts';
-import { Database, type Queryable } from './database.ts';
+import { Database, prepare } from './database.ts';
 import { type CommitMark, Gate, readGateHead } from './gate.ts';
 import { ensureSchema, readSchema } from './migrate.ts';
 
@@ -32,18 +33,19 @@ interface NoRow {
   readonly version: null;
 }
 
+type PendingRead = RowRef & Omit<PromiseWithResolvers<Row | undefined>, 'promise'>;
+
 const ROWS = 'SELECT tbl AS "table", id, version::float8, content, mac FROM lockholm.stored_row';
-const ROW_WITH_HEAD = `SELECT position, mark, version::float8, content, mac FROM lockholm.checked_head($1, $2, $3)
-  LEFT JOIN lockholm.stored_row ON tbl = $4 AND stored_row.id = $5`;
 const ON_PRIMARY = 'lockholm.require_primary()';
 const IN_PREFIX = `${ON_PRIMARY} AND tbl = $1 AND id >= $2 AND ($3::text IS NULL OR id < $3)`;
-/** The join yields one row without an entry if nothing has changed, and no row if the position is out of reach. */
-const CHANGES = `
-  SELECT c.position, c.tbl AS "table", c.id, c.version::float8 FROM lockholm.head h
-  LEFT JOIN lockholm.change c ON c.position > $1 AND c.position <= coalesce(
-    (SELECT position FROM lockholm.change WHERE position > $1 ORDER BY position, n LIMIT 1 OFFSET $2),
-    9223372036854775807)
-  WHERE ${ON_PRIMARY} AND $1 BETWEEN h.pruned AND h.position ORDER BY c.position, c.n`;
+const HEAD = prepare('SELECT position, mark, pruned, schema FROM lockholm.checked_head($1, $2, $3)');
+const READ_ROWS = prepare('SELECT * FROM lockholm.read_rows($1, $2, $3, $4, $5)');
+const CHANGES = prepare('SELECT lockholm.read_changes($1, $2) AS entries');
+const COMMIT = prepare(
+  'SELECT * FROM lockholm.commit_group($1, $2, $3, $4, $5, $6) WHERE lockholm.require_opening($7)',
+);
+/** This bounds the size of an answer. */
+const READS_AT_ONCE = 64;
 
 export interface PostgresOptions {
   readonly keepChanges?: number;
@@ -83,6 +85,10 @@ export class PostgresStore implements Store {
   readonly #schema = newestSchema();
   readonly #keepChanges: number;
   readonly #commits = new CommitQueue((changes) => this.#commitGroup(changes));
+  readonly #reads = new EventLoopBatch<PendingRead>((reads) => {
+    for (let at = 0; at < reads.length; at += READS_AT_ONCE)
+      void this.#answer(reads.slice(at, at + READS_AT_ONCE));
+  });
 
   constructor(database: Database, gate: Gate, keepChanges: number) {
     this.failed = database.failed;
@@ -91,15 +97,11 @@ export class PostgresStore implements Store {
     this.#keepChanges = keepChanges;
   }
 
-  /** The row may stay in a cache, so the node must notice the loss of its commit. It is therefore read with the head. */
+  /** The reads of one turn of the event loop share a statement. */
   async get(table: TableName, id: string): Promise<Row | undefined> {
     checkTable(table);
     checkId(id);
-    const values = [...this.#expectedHead(), table, id];
-    const found = only(await this.database.query<CommitMark & (Row | NoRow)>(ROW_WITH_HEAD, values));
-    this.gate.see(found);
-    if (found.version === null) return undefined;
-    return { table, id, version: found.version, content: found.content, mac: found.mac };
+    return new Promise((resolve, reject) => this.#reads.add({ table, id, resolve, reject }));
   }
 
   async getTogether(refs: readonly RowRef[]) {
@@ -107,11 +109,7 @@ export class PostgresStore implements Store {
       checkTable(table);
       checkId(id);
     }
-    return this.database.query<Row>(
-      `${ROWS} JOIN unnest($1::text[], $2::text[]) WITH ORDINALITY AS wanted (tbl, id, n) USING (tbl, id)
-       WHERE ${ON_PRIMARY} ORDER BY n`,
-      [refs.map(({ table }) => table), refs.map(({ id }) => id)],
-    );
+    return (await this.#readRows(refs)).filter((row) => row !== undefined);
   }
 
   async scan(table: TableName, prefix: string, { after = '', limit }: ScanOptions) {
@@ -144,15 +142,20 @@ export class PostgresStore implements Store {
   async changes(position: string, limit: number) {
     checkPosition(position);
     checkLimit(limit);
-    const found = await this.database.query<ChangeEntry | { id: null }>(CHANGES, [position, limit - 1]);
-    if (found.length === 0)
+    type Entry = readonly [position: string, table: TableName, id: string, version: string];
+    const { entries } = only(
+      await this.database.query<{ entries: Entry[] | null }>(CHANGES, [position, limit]),
+    );
+    if (entries === null)
       throw new StoreError('pruned', `the change feed does not reach position ${position}`);
-    return found.filter((entry) => entry.id !== null);
+    return entries.map(
+      ([position, table, id, version]): ChangeEntry => ({ position, table, id, version: Number(version) }),
+    );
   }
 
   /** Like a commit, this also checks the schema, and that the database is the primary and has lost nothing. */
   async position() {
-    return (await this.#readHead(this.database)).position;
+    return this.gate.see(only(await this.database.query<Head>(HEAD, this.#expectedHead()))).position;
   }
 
   /** Deleted rows stay in PostgreSQL's write-ahead log, its replicas and its backups. */
@@ -164,7 +167,8 @@ export class PostgresStore implements Store {
     return this.#commits.between(async () => {
       // A statement that fails ends its transaction.
       const transaction = await this.database.begin('REPEATABLE READ READ ONLY');
-      return openCut(transaction, await this.#readHead(transaction));
+      const head = only(await transaction.query<Head>(HEAD.text, this.#expectedHead()));
+      return openCut(transaction, this.gate.see(head));
     });
   }
 
@@ -184,18 +188,36 @@ export class PostgresStore implements Store {
     return this.#commits.between(() => this.database.close());
   }
 
-  async #readHead(database: Queryable): Promise<Head> {
-    const sql = 'SELECT position, mark, pruned, schema FROM lockholm.checked_head($1, $2, $3)';
-    return this.gate.see(only(await database.query<Head>(sql, this.#expectedHead())));
+  async #answer(reads: readonly PendingRead[]): Promise<void> {
+    try {
+      const rows = await this.#readRows(reads);
+      for (const [i, { resolve }] of reads.entries()) resolve(rows[i]);
+    } catch (error) {
+      for (const { reject } of reads) reject(error);
+    }
+  }
+
+  /** A row may stay in a cache, so the node must notice the loss of its commit. It is therefore read with the head. */
+  async #readRows(refs: readonly RowRef[]): Promise<readonly (Row | undefined)[]> {
+    const values = [...this.#expectedHead(), refs.map(({ table }) => table), refs.map(({ id }) => id)];
+    const rows = await this.database.query<CommitMark & (Row | NoRow)>(READ_ROWS, values);
+    return refs.map(({ table, id }, i) => {
+      const found = this.gate.see(only(rows.slice(i, i + 1)));
+      if (found.version === null) return undefined;
+      return { table, id, version: found.version, content: found.content, mac: found.mac };
+    });
   }
 
   /** If the answer is lost, the pool sends the statement again, and the database finds the group by its mark. */
   async #commitGroup(changes: string): Promise<readonly Outcome[]> {
     const mark = randomUUID();
-    const found = await this.database.query<CommitMark & { outcomes: Outcome[] }>(
-      'SELECT * FROM lockholm.commit_group($1, $2, $3, $4, $5, $6) WHERE lockholm.require_opening($7)',
-      () => [...this.#expectedHead(), mark, changes, this.#keepChanges, this.gate.opening],
-    );
+    const found = await this.database.query<CommitMark & { outcomes: Outcome[] }>(COMMIT, () => [
+      ...this.#expectedHead(),
+      mark,
+      changes,
+      this.#keepChanges,
+      this.gate.opening,
+    ]);
     return this.gate.see(only(found)).outcomes;
   }
 

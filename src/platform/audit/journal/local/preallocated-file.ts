@@ -3,7 +3,7 @@
  * write does not change the file's size, so the file system need not commit metadata with it, which takes most of the
  * time of a small append.
  */
-import { constants } from 'node:fs';
+import { constants, writeSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { syncsOnWrite, writeDurably } from '../../../files/durable-file.ts';
 
@@ -13,6 +13,9 @@ const APPEND = constants.O_RDWR | constants.O_CREAT | syncsOnWrite;
 const PREALLOCATE_MIN = 64 * 1024;
 const PREALLOCATE_MAX = 1024 * 1024;
 const ZEROS = Buffer.alloc(PREALLOCATE_MAX);
+/** Writes that take longer than this hold up the event loop for at most a fiftieth of the time. */
+const FAST_MS = 1;
+const PAUSE_FACTOR = 50;
 
 /** An open file. The caller tracks where the records end, because the file size includes the zeros. */
 export class PreallocatedFile {
@@ -21,6 +24,8 @@ export class PreallocatedFile {
   /** Where the preallocated space ends. */
   #allocatedEnd: number;
   #preallocating: Promise<void> | undefined;
+  /** On the clock of `performance.now()`. */
+  #slowUntil = 0;
 
   private constructor(path: string, file: FileHandle, size: number) {
     this.#path = path;
@@ -33,11 +38,25 @@ export class PreallocatedFile {
     return new PreallocatedFile(path, file, (await file.stat()).size);
   }
 
-  /** Resolves when the bytes are durable. */
-  async write(bytes: Buffer, position: number): Promise<void> {
+  /** Resolves when the bytes are durable. `isAlone` says that the process has little else to do meanwhile. */
+  async write(bytes: Buffer, position: number, isAlone = false): Promise<void> {
     // Wait for a preallocation in progress, so that its zeros do not overwrite the records.
     if (position + bytes.length > this.#allocatedEnd) await this.#preallocating;
-    await writeDurably(this.#file, bytes, position);
+    const written = isAlone ? this.#writeIfFast(bytes, position) : 0;
+    if (written < bytes.length) await writeDurably(this.#file, bytes.subarray(written), position + written);
+  }
+
+  /**
+   * Writes on this thread, and returns how many bytes are durable. Waking a thread of the pool, and being woken by it,
+   * costs a lone caller more than its write. But all other work waits meanwhile, so a slow write ends this for a while.
+   */
+  #writeIfFast(bytes: Buffer, position: number): number {
+    const began = performance.now();
+    if (syncsOnWrite === 0 || began < this.#slowUntil || this.#preallocating !== undefined) return 0;
+    const written = writeSync(this.#file.fd, bytes, 0, bytes.length, position);
+    const ms = performance.now() - began;
+    if (ms > FAST_MS) this.#slowUntil = began + PAUSE_FACTOR * ms;
+    return written;
   }
 
   /**

@@ -21,6 +21,8 @@ const NAMES = ['spool-a', 'spool-b'] as const;
 const TURN_BYTES = MIB;
 /** Calls are refused while a file has this much that is not numbered, because it is in memory too. */
 const MAX_BYTES = 256 * MIB;
+/** A batch of this size has the events of one or two calls. */
+const LONE_BYTES = 3072;
 
 interface SpoolFile {
   readonly file: PreallocatedFile;
@@ -82,7 +84,7 @@ export class Spool {
     if (current.end >= MAX_BYTES)
       throw new JournalError('unavailable', 'The journal has too many events that are not numbered.');
     const frame = encodeFrame({ id: String(id), mac: toBase64(mac) }, data);
-    await current.file.write(frame, current.end);
+    await current.file.write(frame, current.end, data.length <= LONE_BYTES);
     current.end += frame.length;
     current.last = id;
     current.file.preallocate(current.end);

@@ -6,6 +6,7 @@ import { randomUUID } from 'node:crypto';
 import type { Clock } from '../../../../core/clock.ts';
 import { takeRandom } from '../../../../core/random-pool.ts';
 import { RestXmlError } from '../../../../platform/api/rest-xml/error.ts';
+import { coalesceRuns } from '../../../../platform/database/coalesce-runs.ts';
 import { isConflict } from '../../../../platform/database/conflict.ts';
 import type { Rows, RowsChange, Stored } from '../../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../../platform/database/scan-all.ts';
@@ -47,11 +48,18 @@ export function bucketStore(
 ): ContentStore {
   const unused = (id: string, generations: readonly string[]): RowsChange =>
     unusedContentTable.insert(id, { generations, since: clock.now() });
+  // Uploads that begin at about the same time share the commit of their rows.
+  const beginning: RowsChange[] = [];
+  const commitBeginning = coalesceRuns(() => rows.commit(joinChanges(beginning.splice(0))));
+  const begin = (generation: string): Promise<void> => {
+    beginning.push(unused(generation, [generation]));
+    return commitBeginning();
+  };
   return {
     packs: undefined,
     newName: () => takeRandom(GENERATION_SIZE).toString('hex'),
     createWriter(generation, length, options) {
-      const sink = bucket.sinkFor(generation, () => rows.commit(unused(generation, [generation])));
+      const sink = bucket.sinkFor(generation, () => begin(generation));
       const writer = threads.writerFor(length, { ...options, ownFile: true }, sink);
       return {
         write: (piece) => writer.write(piece),
