@@ -51,6 +51,8 @@ export async function ensureConsoleBuilt() {
   const vite = inConsole('node_modules', 'vite', 'bin', 'vite.js');
   const { code, output } = await run(pinnedNode, [vite, 'build', inConsole(), '--outDir', made], {
     capture: true,
+    // With another value in the builder's environment, Vite would bundle React's development build.
+    env: { NODE_ENV: 'production' },
   });
   if (code !== 0) throw new Failure(`The console could not be built:\n${output}`);
   writeFileSync(join(made, '.sources'), digest);

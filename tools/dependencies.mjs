@@ -26,6 +26,7 @@ export const licenceNotices = () =>
       ...readdirSync(inRoot(path), { withFileTypes: true })
         .flatMap((entry) => (entry.isFile() ? [entry.name] : []))
         .filter((file) => /^(?:licen[cs]e|notice|copy|third-party)/i.test(file))
+        .sort()
         .map((file) => readFileSync(inRoot(path, file), 'utf8')),
     ])
     .join('\n\n');

@@ -1,25 +1,14 @@
 /**
  * npm run package: writes the packages, their bill of materials and their checksums (docs/try/install.md).
+ * Clean clones of one commit give the same bytes on the same platform.
  *   --out FOLDER        default: release/
  *   --compression N     gzip's level, from 0 to 9; default: 6
  */
 import { createHash } from 'node:crypto';
-import {
-  cpSync,
-  createReadStream,
-  createWriteStream,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  realpathSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { pipeline } from 'node:stream/promises';
 import { parseArgs } from 'node:util';
-import { createGzip } from 'node:zlib';
 import { build } from './build.mjs';
 import { consoleFiles, ensureConsoleBuilt, ensureConsoleInstalled } from './console.mjs';
 import { billOfMaterials, licenceNotices } from './dependencies.mjs';
@@ -34,12 +23,6 @@ const { platform, arch } = process;
 
 const writeJson = (path, value) => writeFileSync(path, `${JSON.stringify(value, null, 2)}\n`);
 
-async function mustRun(program, args) {
-  // Without this variable, tar on macOS adds a file for the extended attributes of each file.
-  const { code, output } = await run(program, args, { capture: true, env: { COPYFILE_DISABLE: '1' } });
-  if (code !== 0) throw new Failure(`${program} failed:\n${output}`);
-}
-
 /** Archives the folder. Its manifest has no dependencies and no scripts, so an install only unpacks it. */
 async function pack(folder, requirements, target, level) {
   console.log(`Writing ${target} ...`);
@@ -53,24 +36,9 @@ async function pack(folder, requirements, target, level) {
     exports,
     ...requirements,
   });
-  // If root unpacks the archive, the files keep their owner and mode. The builder's must not leak into it.
-  await mustRun('chmod', ['-R', 'u=rwX,go=rX', folder]);
-  const owner = platform === 'darwin' ? ['--uid=0', '--gid=0'] : ['--owner=0', '--group=0'];
-  await mustRun('tar', [
-    ...owner,
-    '--numeric-owner',
-    '-cf',
-    `${folder}.tar`,
-    '-C',
-    join(folder, '..'),
-    release,
-  ]);
-  const chunkSize = 1 << 20;
-  await pipeline(
-    createReadStream(`${folder}.tar`, { highWaterMark: chunkSize }),
-    createGzip({ level, chunkSize }),
-    createWriteStream(target),
-  );
+  const args = [inRoot('tools', 'archive.mjs'), folder, target, level];
+  const { code, output } = await run(pinnedNode, args, { capture: true });
+  if (code !== 0) throw new Failure(`${target} could not be written:\n${output}`);
 }
 
 async function writeRelease(folder, out, level) {
@@ -85,6 +53,8 @@ async function writeRelease(folder, out, level) {
   cpSync(consoleFiles, join(folder, 'console', 'dist'), { recursive: true });
   writeFileSync(join(folder, 'THIRD-PARTY-NOTICES'), licenceNotices());
   mkdirSync(out, { recursive: true });
+  // The signature of an earlier build would not match the new checksums.
+  rmSync(join(out, 'SHA256SUMS.sig'), { force: true });
   await pack(folder, { engines: { node: '>=26' } }, join(out, names.portable), level);
   cpSync(realpathSync(pinnedNode), join(folder, 'libexec', 'node'));
   await pack(folder, { os: [platform], cpu: [arch] }, join(out, names.complete), level);
@@ -114,7 +84,7 @@ await main(async () => {
   await ensureConsoleInstalled();
   const work = mkdtempSync(join(tmpdir(), 'lockholm-package-'));
   try {
-    await writeRelease(join(work, release), resolve(out), Number(compression));
+    await writeRelease(join(work, release), resolve(out), compression);
   } finally {
     rmSync(work, { recursive: true, force: true });
   }

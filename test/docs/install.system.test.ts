@@ -19,6 +19,7 @@ import {
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { after, before, type TestContext, test } from 'node:test';
+import { gunzipSync } from 'node:zlib';
 import { root } from '../clients/environment.ts';
 import { read } from '../house/source.ts';
 import { HsmUser } from '../support/cloudhsm.ts';
@@ -26,7 +27,7 @@ import { shellBlocks } from '../support/documents.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { endpointOf } from '../support/server.ts';
 
-await requirePrograms('tar', 'sha256sum');
+await requirePrograms('tar', 'sha256sum', 'ssh-keygen');
 
 const work = mkdtempSync(join(tmpdir(), 'lockholm-install-'));
 const [release, tools, newNode, noNode] = [
@@ -36,8 +37,8 @@ const [release, tools, newNode, noNode] = [
   join(work, 'no-node'),
 ];
 const user = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : undefined;
-const [pack = '', check = '', ...installs] = shellBlocks('docs/try/install.md').map((block) =>
-  block.trim().replaceAll('linux-x64', `${process.platform}-${process.arch}`),
+const [pack = '', sign = '', verify = '', compare = '', ...installs] = shellBlocks('docs/try/install.md').map(
+  (block) => block.trim().replaceAll('linux-x64', `${process.platform}-${process.arch}`),
 );
 const inRelease = (ending: string): string =>
   join(release, readdirSync(release).find((name) => name.endsWith(ending)) ?? '');
@@ -78,11 +79,45 @@ function createHome(t: TestContext) {
   return { home, bin, options };
 }
 
-test('the checksums match, and the bill of materials has every dependency and Node', () => {
-  assert.equal(
-    execFileSync('sh', ['-c', check], { cwd: release, encoding: 'utf8' }).match(/: OK$/gm)?.length,
-    3,
+test('signed checksums verify, but not with another key, a changed file or changed checksums', (t) => {
+  const { home } = createHome(t);
+  const env = { PATH: process.env.PATH, HOME: home };
+  const expect = (status: number, script: string): string => {
+    const result = spawnSync('sh', ['-c', script], { cwd: home, env, encoding: 'utf8' });
+    assert.equal(result.status, status, result.stderr);
+    return result.stdout + result.stderr;
+  };
+  expect(
+    0,
+    "mkdir .ssh && for key in builder .ssh/id_ed25519; do ssh-keygen -q -t ed25519 -N '' -f $key; done",
   );
+  expect(0, sign);
+  assert.match(expect(255, verify), /Could not verify signature/);
+  expect(0, 'cp .ssh/id_ed25519.pub builder.pub');
+  assert.equal(expect(0, verify).match(/: OK$/gm)?.length, 3);
+
+  // The files are hard links to those of the other tests, so they are replaced and not rewritten.
+  expect(0, 'for file in *.tgz; do rm $file && echo changed > $file; done');
+  assert.match(expect(1, verify), /tgz: FAILED/);
+  expect(0, 'rm SHA256SUMS && sha256sum lockholm-* > SHA256SUMS');
+  assert.match(expect(255, verify), /incorrect signature/);
+  // The original release takes the place of a second build.
+  symlinkSync(work, join(home, 'source'));
+  assert.match(expect(1, compare), /tgz: FAILED\n.*json: OK/);
+});
+
+test('the package does not contain the folders in which it was built', () => {
+  const archive = gunzipSync(readFileSync(inRelease('without-node.tgz')));
+  for (const folder of [
+    join(root, 'node_modules'),
+    join(root, 'src'),
+    join(root, 'console'),
+    'lockholm-package-',
+  ])
+    assert.ok(!archive.includes(folder), folder);
+});
+
+test('the bill of materials has every dependency and Node', () => {
   const { components }: { components: Record<string, string>[] } = JSON.parse(
     readFileSync(inRelease('.cdx.json'), 'utf8'),
   );

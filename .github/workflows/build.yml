@@ -1,0 +1,115 @@
+# Tests and builds every change. A tag such as v1.2.3 also publishes the packages and the image, with provenance.
+# This workflow passes actionlint, but has not run on GitHub yet.
+name: Build
+
+on:
+  pull_request:
+  push:
+    branches: [main]
+    tags: ['v*']
+
+permissions:
+  contents: read
+
+defaults:
+  run:
+    shell: bash
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - name: Install micromamba
+        run: |
+          "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba=2.9.0
+      # The tests need Debian's packages, and privileges for loop devices, FUSE and namespaces.
+      - name: Run .ci/run
+        run: |
+          docker run --rm --init --privileged --shm-size 2g \
+            --volume "$PWD:/source:ro" --volume "$RUNNER_TEMP/mamba/bin/micromamba:/usr/local/bin/micromamba:ro" \
+            docker.io/library/node:24-bookworm sh -c 'cp -R /source /checkout && /checkout/.ci/run'
+
+  build:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - name: Check that the tag is the version in package.json
+        if: github.ref_type == 'tag'
+        run: diff <(echo "$GITHUB_REF_NAME") <(jq -r '"v" + .version' package.json)
+      - run: npm run package
+      - name: Check that a second clone gives the same bytes
+        if: github.ref_type == 'tag'
+        run: |
+          umask 077
+          git clone . "$RUNNER_TEMP/second"
+          cd "$RUNNER_TEMP/second"
+          TZ=Asia/Tokyo npm run package
+          diff release/SHA256SUMS "$GITHUB_WORKSPACE/release/SHA256SUMS"
+      - name: Build the image, and check that its server starts
+        run: |
+          docker build -f Containerfile -t lockholm --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" .
+          docker run --detach --name server -e LOCKHOLM_DEV_OPEN=1 lockholm
+          docker exec server lockholm admin wait --timeout 60
+          docker save --output image.tar lockholm
+      - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        if: github.ref_type == 'tag'
+        with:
+          name: built
+          path: |
+            release/
+            image.tar
+          if-no-files-found: error
+
+  # Only this job may write or attest, and it runs no code of Lockholm or its dependencies.
+  publish:
+    if: github.ref_type == 'tag'
+    needs: [test, build]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    permissions:
+      attestations: write
+      contents: write
+      id-token: write
+      packages: write
+    steps:
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          name: built
+      - name: Attest the packages
+        uses: actions/attest-build-provenance@a2bbfa25375fe432b6a289bc6b6cd05ecd0c4c32 # v4.1.0
+        with:
+          subject-path: release/*
+      - name: Push the image
+        id: image
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          name="ghcr.io/${GITHUB_REPOSITORY,,}"
+          image="$name:${GITHUB_REF_NAME#v}"
+          docker load --input image.tar
+          docker tag lockholm "$image"
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$GH_TOKEN"
+          docker push "$image"
+          pushed=$(docker inspect --format '{{index .RepoDigests 0}}' "$image")
+          printf 'name=%s\ndigest=%s\n' "$name" "${pushed#*@}" >> "$GITHUB_OUTPUT"
+      - name: Attest the image
+        uses: actions/attest-build-provenance@a2bbfa25375fe432b6a289bc6b6cd05ecd0c4c32 # v4.1.0
+        with:
+          subject-name: ${{ steps.image.outputs.name }}
+          subject-digest: ${{ steps.image.outputs.digest }}
+          push-to-registry: true
+          create-storage-record: false
+      - name: Publish the packages
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          gh release create "$GITHUB_REF_NAME" release/* --repo "$GITHUB_REPOSITORY" --verify-tag \
+            --notes "See the [changelog]($GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/CHANGELOG.md)."
