@@ -196,7 +196,6 @@ describe('lockholm audit', () => {
     assert.deepEqual(await shown({ since: '2026-11-24T02:00:00Z', until: '2026-11-24T03:00:00Z' }), [1, 2]);
     assert.deepEqual(await shown({ since: '2026-11-24T01:30:00Z', limit: '1' }), [3]);
     for (const wrong of [
-      { account: '12' },
       { since: 'yesterday' },
       { until: '5w' },
       { limit: '0' },

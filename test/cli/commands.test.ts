@@ -70,6 +70,7 @@ test('help exits with 0, and an invalid command line with 2', async () => {
 
 test('common mistakes get an error that says what to do', async () => {
   await fails(2, /no account shpo.*lockholm account list/, 'account', 'create-access-key', 'shpo');
+  await fails(2, /no account 12\./, 'audit', 'tail', '--account', '12');
   await fails(2, /lockholm orders list/, 'orders', 'show', '1234');
   await fails(2, /such as kms:Decrypt/, 'policy', 'who-can', 'decrypt', 'payroll');
   await fails(2, /ask the operator/, 'admin', 'storage', 'erase', '--profile', 'acme');
