@@ -51,7 +51,7 @@ export async function loadProfile(
     throw new Failure(`There is no profile ${options.profile}. To list them: aws configure list-profiles`);
   if (endpoint === null || !['http:', 'https:'].includes(endpoint.protocol)) {
     throw new Failure(
-      "The server's address is missing or is not an HTTP URL. Set endpoint_url in the profile, or use --endpoint-url.",
+      "The server's address is missing or is not an HTTP URL. Name a profile with --profile, set its endpoint_url, or use --endpoint-url.",
     );
   }
   const region =

@@ -122,7 +122,7 @@ async function requireFolder(data: string): Promise<void> {
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
     throw new Failure(
-      `There is no data folder ${data}. Name it with --data; a server makes it at its first start.`,
+      `There is no data folder ${data}. Name it with --data; a server makes it at its first start. If you are a tenant, ask the operator to run this command.`,
     );
   }
 }

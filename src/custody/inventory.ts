@@ -147,7 +147,7 @@ export const dataFolderFiles: Files = [
   [/^(?:history|last-drill|recover|unsaved-keys)\.json(?:\.\d+\.new)?$/, noSecret],
   [/^(?:replaced|recovering|drill|lockholm-drill-[^/]+)\//, 'rows'],
   [/^(?:front-|drill-)?lock\.(?:db|db-journal|pid)$/, noSecret],
-  [/^(?:VERSION|node|held|config|erasure-failed|restore\.json|later-calls\.jsonl)$/, noSecret],
+  [/^(?:VERSION|node|held|config|erasure-failed|start-reserve|restore\.json|later-calls\.jsonl)$/, noSecret],
 ];
 
 export const backupFiles: Files = [

@@ -141,7 +141,7 @@ test('a hand-over disconnects and refuses the clients of HSMs, until it is cance
   await assert.rejects(admin.call('createUser', { user: 'late', role: 1, password: PASSWORD }), {
     code: 'unavailable',
   });
-  await assert.rejects(user.login(cluster, first), { code: 'unavailable' });
+  await assert.rejects(user.login(cluster, first), /This server is handed over/);
   await run('backup', 'hand-over', '--cancel');
   await waitFor('a login', () => user.login(cluster, first).catch(() => undefined));
   await decrypts(keys[0] ?? assert.fail());

@@ -99,7 +99,7 @@ test('a commit whose answer is lost succeeds, and is applied once', async (t) =>
     const server = connect(postgres.port, '127.0.0.1');
     let isLosing = false;
     client.on('data', (chunk) => {
-      isLosing ||= lost < 2 && chunk.includes('lockholm.commit_group');
+      isLosing ||= lost < 2 && chunk.includes('lockholm.commit_group ');
     });
     // The last message of an answer is ReadyForQuery, which follows the commit.
     server.on('data', (chunk: Buffer) => {

@@ -55,7 +55,9 @@ const sealCopy: Check = (checkup) => {
   const copy = join(folder, 'seal');
   const renew = `cp --backup=numbered ${quoteForShell(path)} ${quoteForShell(copy)}`;
   if (!existsSync(copy)) return checkAbsentCopy(checkup, copy, renew);
-  const move = `mv ${quoteForShell(folder)}/* /REMOVABLE-DISK/ && ${name}`;
+  // The root profile names ca.pem by its path, so that file stays. It has no secret.
+  const secrets = `find ${quoteForShell(folder)} -maxdepth 1 -type f ! -name ca.pem`;
+  const move = `${secrets} -exec mv -t /REMOVABLE-DISK {} + && ${name}`;
   const beside = findDataBeside(copy, settings) ?? (shareDisk(copy, path) ? dirname(path) : undefined);
   return [
     !readFileSync(copy).equals(readFileSync(path)) &&

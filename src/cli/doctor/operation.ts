@@ -25,15 +25,23 @@ const server: Check = (checkup) => {
   return problem(`${outage?.reason.split('. ')[0]}.`, start);
 };
 
-const settings: Check = ({ startProblems, settings: { seal, backup }, status, command, set }) => [
-  ...startProblems.map((text) => problem(text, command('serve', '--check'))),
-  status !== undefined &&
-    (status.Seal.Path !== seal || (status.Backup.Repository ?? null) !== backup) &&
-    problem(
-      'The running server has another seal or backup than the settings. Restart it, or keep what it has:',
-      set(`seal=${status.Seal.Path}`, `backup=${status.Backup.Repository ?? ''}`),
-    ),
-];
+const settings: Check = (checkup) => {
+  const {
+    startProblems,
+    settings: { seal, backup },
+    status,
+    command,
+  } = checkup;
+  return [
+    ...startProblems.map((text) => problem(text, command('serve', '--check'))),
+    status !== undefined &&
+      (status.Seal.Path !== seal || (status.Backup.Repository ?? null) !== backup) &&
+      problem(
+        'The running server has another seal or backup than the settings. Restart it.',
+        systemctl(checkup, 'restart lockholm'),
+      ),
+  ];
+};
 
 const service: Check = (checkup) => {
   const { status, file, manager, query } = checkup;

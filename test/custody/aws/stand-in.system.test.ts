@@ -66,7 +66,7 @@ aws iam create-access-key --user-name auditor --query 'AccessKey.[AccessKeyId,Se
     findings.replaceAll(/\s+/g, ' '),
     /^Signs of keys exported from CloudHSM \(1\): Key alias\/archive was imported .* Under it: S3 bucket payroll\./,
   );
-  assert.ok(findings.includes(cluster));
+  assert.ok(findings.includes(cluster), `${cluster} is not in:\n${summary.stdout}`);
 
   const report: AwsReport = JSON.parse((await run('lockholm custody aws --from saved --json')).stdout);
   assert.match(
