@@ -85,7 +85,8 @@ type HsmLife = readonly [created: TrailEvent, deleted: TrailEvent];
 /** Pairs each DeleteHsm with the latest CreateHsm of its cluster, if that was at most two weeks earlier. */
 function hsmLives(events: readonly TrailEvent[]): readonly HsmLife[] {
   const latest = new Map<string, TrailEvent>();
-  const inOrder = events.toSorted((a, b) => days(a.time) - days(b.time));
+  // A service's own events have the same names as the calls, but no parameter that names the cluster.
+  const inOrder = events.filter(({ target }) => target !== '').sort((a, b) => days(a.time) - days(b.time));
   return inOrder.flatMap((event): readonly HsmLife[] => {
     if (event.name === 'CreateHsm') latest.set(event.target, event);
     const created = event.name === 'DeleteHsm' ? latest.get(event.target) : undefined;
