@@ -53,6 +53,7 @@ export function registerHsmHost(program: Command, { flags, start }: HsmHostParts
         'Anyone with that file can create and remove HSMs here, but cannot open them.';
     print(
       `Lockholm ${version} keeps HSMs at ${address} (data: ${data}).\n\n${use}` +
+        "\n\nThe server's backup does not have these keys. Copy the folder hsm-backups in the data folder to another machine regularly." +
         (sealBesideData
           ? '\n\nThe seal is stored beside the HSMs, and unlocks those in unattended mode. Keep it elsewhere with --seal.'
           : ''),
