@@ -1,4 +1,4 @@
-/** What `coverage` and `mutate` share: their arguments, and running one test file. */
+/** Parses the arguments of `coverage` and `mutate`, and runs one test file for them. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { parseArgs } from 'node:util';

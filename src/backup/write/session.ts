@@ -49,7 +49,7 @@ const examplesOf = ({ lostRows }: Pick<KnownSnapshot, 'lostRows'> = {}): string 
   lostRows ? ` (${printable(lostRows.join(', '))})` : '';
 
 /**
- * What a repository is to this server. It writes to the `current` one, and has left a `former` one by a restore or for
+ * A repository has a role for this server, which writes to the `current` one, and has left a `former` one by a restore or for
  * another. An `unknown` one belongs to a copy or a drill, unless this server's disk is older than it.
  */
 type Relation = 'current' | 'former' | 'unknown';

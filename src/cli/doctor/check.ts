@@ -1,4 +1,4 @@
-/** What the checks of `lockholm doctor` are given, and what they return. */
+/** Defines the input and the result of the checks of `lockholm doctor`. */
 import { spawnSync } from 'node:child_process';
 import { resolve } from 'node:path';
 import { messageOf } from '../../core/errors.ts';

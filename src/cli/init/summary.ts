@@ -1,4 +1,4 @@
-/** What `lockholm init` prints at its end. */
+/** Formats the summary that `lockholm init` prints at its end. */
 import { existsSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import { authorityKeyPath } from '../../operator/tls/authority-files.ts';

@@ -25,7 +25,7 @@ const MAX_LINES = 500;
 const MAX_READ = 512 * 1024;
 /** The offset of every 64th line is kept in memory as a sparse index. */
 const STEP = 64;
-/** What each purpose may add to the files on a disk that is nearly full, or at the account's limit: 1 MiB a day. */
+/** Each purpose may add 1 MiB a day to the files if the disk is nearly full, or the account is at its limit. */
 const RATION = { burst: 2 ** 20, perSecond: 2 ** 20 / 86_400 };
 /** The most of the ration that one growth of the keys' file takes, so that a rewrite does not stop other changes. */
 const MAX_GROWTH = RATION.burst / 4;

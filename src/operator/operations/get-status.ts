@@ -105,7 +105,7 @@ const output = structure(
       ['Failing', 'Message', 'LockDelayHours'],
     ),
     Facts: listOf(fact),
-    /** What is in force, for `lockholm doctor`. `Dev` is set if the data was created with `--dev`. */
+    /** `lockholm doctor` checks these values, which are in force. `Dev` is set if the data was created with `--dev`. */
     Access: structure({ Dev: flag, AnonymousRequests: count, TrustedProxies: listOf(text), AdminHost: text }),
     ...hsmStatusMembers,
   },
