@@ -224,7 +224,7 @@ below have no value here. Policies may name them, but **a Deny that requires one
 ${lines.join('\n')}
 
 The test does not cover \`s3:BypassGovernanceRetention\`, nor the keys that only users, chained
-sessions and services have, such as \`kms:ViaService\`. [decisions/condition-keys.md](../decisions/condition-keys.md) lists the
+sessions and services have, such as \`kms:ViaService\`. [decisions/condition-keys.md](../internals/decisions/condition-keys.md) lists the
 values that are not confirmed on AWS.
 `;
 }
@@ -360,7 +360,7 @@ signed by their SHA-256, unsigned (\`UNSIGNED-PAYLOAD\`), or in chunks
 - Checksums \`SHA512\`, \`MD5\`, \`XXHASH64\`, \`XXHASH3\` and \`XXHASH128\` are refused.
 - One PutObject takes at most 5 GiB, as on AWS; larger objects need multipart uploads.
 - With a presigned URL, every \`x-amz-\` header that is sent must be signed, except \`x-amz-content-sha256: UNSIGNED-PAYLOAD\`.
-- Signature Version 2 works in forms and in URLs of objects, but not in headers ([why](../decisions/signature-version-2.md)).
+- Signature Version 2 works in forms and in URLs of objects, but not in headers ([why](../internals/decisions/signature-version-2.md)).
 - Storage classes that need no restore are stored and returned as labels. All objects are stored in the same way.
 - \`public-read\` is accepted, and not stored, for an object that the bucket policy already makes public.
 - Access control lists can grant access only to the bucket's owner. If ownership controls enable them

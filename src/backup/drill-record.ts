@@ -1,4 +1,4 @@
-/** The result of the last `lockholm backup drill`, in the data folder (docs/formats/store.md). It has only counts. */
+/** The result of the last `lockholm backup drill`, in the data folder (docs/internals/formats/store.md). It has only counts. */
 
 import { join } from 'node:path';
 import { readFileIfExists, replaceFileDurably } from '../platform/files/durable-file.ts';

@@ -1,4 +1,4 @@
-/** Shared parts of the commands that perform a whole task through the public APIs (docs/decisions/task-commands.md). */
+/** Shared parts of the commands that perform a whole task through the public APIs (docs/internals/decisions/task-commands.md). */
 import { hash } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';

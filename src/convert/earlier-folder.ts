@@ -1,4 +1,4 @@
-/** Refuses folders from before commit 3af76ff0, without creating or changing a file: docs/decisions/compatibility.md. */
+/** Refuses folders from before commit 3af76ff0, without creating or changing a file: docs/internals/decisions/compatibility.md. */
 import { existsSync } from 'node:fs';
 import { open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,5 +1,5 @@
 /**
- * Finds rows in the forms that preceded commit 3af76ff0: docs/decisions/compatibility.md.
+ * Finds rows in the forms that preceded commit 3af76ff0: docs/internals/decisions/compatibility.md.
  *
  * That commit raised the schema number of any store, but did not rewrite its rows, and did not record that it had
  * upgraded. So the number does not show whether such rows remain, and they must be searched for. The search reads whole

@@ -1,5 +1,5 @@
 /**
- * Converts what commit 3af76ff0 derived from the journal into snapshots: docs/formats/snapshots.md, "Earlier rows".
+ * Converts what commit 3af76ff0 derived from the journal into snapshots: docs/internals/formats/snapshots.md, "Earlier rows".
  *
  * The earlier rows cannot simply be derived again, because retention may have removed their entries. They are deleted
  * only when their snapshot is complete, so a start that is killed continues the work, and so does another node.

@@ -1,5 +1,5 @@
 /**
- * Converts segment files to blocks, at the start of a server: docs/formats/journal-segments.md, "Conversion". Commit
+ * Converts segment files to blocks, at the start of a server: docs/internals/formats/journal-segments.md, "Conversion". Commit
  * 3af76ff0 kept its journal in such files, and a restore leaves them for the first start, which has the seal.
  *
  * Every entry keeps its index and its bytes, so the tree and all checkpoints stay valid. The head records how far the

@@ -58,7 +58,7 @@ export interface WebIdentity {
   readonly claims: ReadonlyMap<string, readonly string[]>;
 }
 
-/** The claims in the token of a temporary credential (docs/formats/session-token.md). */
+/** The claims in the token of a temporary credential (docs/internals/formats/session-token.md). */
 export interface SessionClaims {
   readonly accessKeyId: string;
   /** The id of the session key. Tokens of Lockholm 0.2 have none, and count as expired. */
@@ -258,7 +258,7 @@ export interface Service {
 
 /**
  * How a call is treated that adds to an account at its limit, or to a full disk. An `overdraft` is paid from a small daily
- * allowance of the account: docs/decisions/ledger.md.
+ * allowance of the account: docs/internals/decisions/ledger.md.
  */
 export type AtLimit = 'refused' | 'overdraft' | 'allowed';
 

@@ -1,5 +1,5 @@
 /**
- * The refusal of data in a form that this program no longer reads: docs/decisions/compatibility.md. `convert/` finds such
+ * The refusal of data in a form that this program no longer reads: docs/internals/decisions/compatibility.md. `convert/` finds such
  * data before a start. Readers below that folder use the sentence too, so that they never call such data damaged.
  */
 

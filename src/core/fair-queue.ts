@@ -1,4 +1,4 @@
-/** Parties take turns wherever they wait for something that they share: docs/decisions/taking-turns.md. */
+/** Parties take turns wherever they wait for something that they share: docs/internals/decisions/taking-turns.md. */
 import type { MaybePromise } from './maybe-promise.ts';
 import { accountOfParty } from './party.ts';
 

@@ -68,7 +68,7 @@ const GMAC_KEY_SIZE = 16;
 
 /**
  * A checksum of stored bytes that their store cannot forge, because it never sees the random key. It is about as fast as
- * a CRC. The text is the base64 of the key and the tag (docs/formats/stored-object.md, "Checksum").
+ * a CRC. The text is the base64 of the key and the tag (docs/internals/formats/stored-object.md, "Checksum").
  */
 export class Gmac {
   readonly #key: Buffer;

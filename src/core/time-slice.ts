@@ -1,5 +1,5 @@
 /**
- * Shares the event loop among parties (docs/decisions/taking-turns.md).
+ * Shares the event loop among parties (docs/internals/decisions/taking-turns.md).
  *
  * Awaiting a cached row does not yield. So without this, 256 calls of 30 ms each that arrive together would all run in
  * one turn of the loop, and another account's call would wait eight seconds, at each of its own turns.

@@ -1,5 +1,5 @@
 /**
- * Every secret that a server stores or derives (docs/decisions/custody-inventory.md). The records are exhaustive, so a
+ * Every secret that a server stores or derives (docs/internals/decisions/custody-inventory.md). The records are exhaustive, so a
  * new kind of token, row secret, domain state key or derived key does not compile until it has an entry.
  */
 

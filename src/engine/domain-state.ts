@@ -1,5 +1,5 @@
 /**
- * The domain state and the blob that holds it, sealed under the root key (docs/formats/domain-state.md):
+ * The domain state and the blob that holds it, sealed under the root key (docs/internals/formats/domain-state.md):
  *
  *   4   magic "LHDS"
  *   u8  format version 1
@@ -24,7 +24,7 @@ export interface DomainKey {
   readonly key: KeyObject;
 }
 
-/** A key from which the secrets of STS sessions are derived (docs/formats/session-token.md). */
+/** A key from which the secrets of STS sessions are derived (docs/internals/formats/session-token.md). */
 export interface SessionKey {
   /** The epoch of the first state that had this key. */
   readonly id: number;

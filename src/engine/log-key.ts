@@ -1,4 +1,4 @@
-/** The key that signs checkpoints: docs/formats/log-tree.md, "The log's key". */
+/** The key that signs checkpoints: docs/internals/formats/log-tree.md, "The log's key". */
 import { createPrivateKey, createPublicKey, hkdfSync, type KeyObject, sign } from 'node:crypto';
 import {
   checkpointText,

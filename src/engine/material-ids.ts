@@ -1,5 +1,5 @@
 /**
- * Ids and fingerprints of key material (docs/formats/domain-state.md, "Names of key material"). Both are HMACs, so that
+ * Ids and fingerprints of key material (docs/internals/formats/domain-state.md, "Names of key material"). Both are HMACs, so that
  * an attacker without the domain state cannot test a guess. They reveal only whether two materials are equal.
  */
 import { createHmac, type KeyObject } from 'node:crypto';

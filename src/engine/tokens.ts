@@ -1,5 +1,5 @@
 /**
- * Tokens: every stored secret, sealed under a domain key and bound to its purpose (docs/formats/token.md):
+ * Tokens: every stored secret, sealed under a domain key and bound to its purpose (docs/internals/formats/token.md):
  *
  *   u8  format version 1
  *   u8  kind (index into tokenKinds, from 1)

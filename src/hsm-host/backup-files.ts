@@ -1,4 +1,4 @@
-/** The files of HSM backups. The HSM encrypted them (docs/formats/hsm-store.md, "Backup"). */
+/** The files of HSM backups. The HSM encrypted them (docs/internals/formats/hsm-store.md, "Backup"). */
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';

@@ -1,5 +1,5 @@
 /**
- * The files of the HSMs of a data folder (docs/formats/hsm-store.md). The host opens them, because an HSM's sandbox can
+ * The files of the HSMs of a data folder (docs/internals/formats/hsm-store.md). The host opens them, because an HSM's sandbox can
  * neither open nor sync a file.
  */
 import {

@@ -227,7 +227,7 @@ export class HostedHsm {
     });
   }
 
-  /** Whether more growth would take the reserve, or the space of other accounts (docs/decisions/ledger.md). */
+  /** Whether more growth would take the reserve, or the space of other accounts (docs/internals/decisions/ledger.md). */
   #isOutOfSpace(): boolean {
     const { limit } = this.request;
     const free = freeSpace(this.#parts.data);

@@ -1,4 +1,4 @@
-/** All hosts of a server's HSMs, as one node sees them (docs/decisions/hsm-hosts.md). */
+/** All hosts of a server's HSMs, as one node sees them (docs/internals/decisions/hsm-hosts.md). */
 import { CLOUDHSM_PORT } from '../hsm/client/address.ts';
 import { HsmError } from '../hsm/protocol/errors.ts';
 import { type HsmState, hsmStates } from '../hsm/protocol/values.ts';

@@ -1,6 +1,6 @@
 /**
  * A host keeps the last commit that its nodes have seen. Nodes on a copy of the database have the same identity and key,
- * but lack that commit, so they stay away (docs/formats/hsm-host.md, "The last commit").
+ * but lack that commit, so they stay away (docs/internals/formats/hsm-host.md, "The last commit").
  */
 import { readFile, writeFile } from 'node:fs/promises';
 import type { Socket } from 'node:net';

@@ -72,7 +72,7 @@ function canConnect(one: HostedHsm, other: HostedHsm): boolean {
 const hasApproved = (member: HostedHsm, joining: HostedHsm): boolean =>
   member.described?.members.includes(joining.id) ?? false;
 
-/** The HSM that joins is the TLS client (docs/formats/hsm-protocol.md, "Members"). */
+/** The HSM that joins is the TLS client (docs/internals/formats/hsm-protocol.md, "Members"). */
 async function connect(one: HostedHsm, other: HostedHsm): Promise<void> {
   const isOneClient = one.state === 'joining' || (other.state !== 'joining' && one.id > other.id);
   const [server, client] = isOneClient ? [other, one] : [one, other];

@@ -1,7 +1,7 @@
 /**
  * The pre-shared key of a server and a host of HSMs or volumes on another machine. Both authenticate with it in TLS 1.3
  * (RFC 8446, section 2.2), so that no third party can connect, read or change what they send. It opens no HSM
- * (docs/formats/hsm-host.md).
+ * (docs/internals/formats/hsm-host.md).
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { constants } from 'node:fs';

@@ -1,5 +1,5 @@
 /**
- * Connects an HSM to the members of its cluster on other hosts (docs/formats/hsm-host.md, "Between hosts"). The hosts
+ * Connects an HSM to the members of its cluster on other hosts (docs/internals/formats/hsm-host.md, "Between hosts"). The hosts
  * only carry bytes: the two HSMs authenticate each other and encrypt, as they do on one host.
  */
 import { once } from 'node:events';

@@ -1,6 +1,6 @@
 /**
  * Rollback marks: how many records each HSM had stored when it last reported. If its files are replaced by older
- * copies, the HSM has fewer records than its mark, and refuses to start (docs/formats/hsm-host.md).
+ * copies, the HSM has fewer records than its mark, and refuses to start (docs/internals/formats/hsm-host.md).
  */
 import { mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -71,7 +71,7 @@ export class RollbackMarks {
   }
 }
 
-/** The file format is specified in docs/formats/hsm-host.md. */
+/** The file format is specified in docs/internals/formats/hsm-host.md. */
 const FORM = /^lockholm-hsm-mark-v1 (\d+) ([0-9a-f]{32}) (\d+) (\d+)\n$/;
 const encode = ({ records, tag, changes, saved }: StoredMark): string =>
   `lockholm-hsm-mark-v1 ${records} ${Buffer.from(tag).toString('hex')} ${changes} ${saved}\n`;

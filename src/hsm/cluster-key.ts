@@ -1,4 +1,4 @@
-/** Replacing the cluster's key (docs/decisions/cluster-key.md). */
+/** Replacing the cluster's key (docs/internals/decisions/cluster-key.md). */
 import type { KeyObject } from 'node:crypto';
 import { type CertificateSubject, hsmCertificate, newKey, successorCertificate } from './certificates.ts';
 import type { ValueOf } from './files/objects.ts';

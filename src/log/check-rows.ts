@@ -1,4 +1,4 @@
-/** Starts the comparison of deciding rows with the journal: docs/decisions/fresh-rows.md. */
+/** Starts the comparison of deciding rows with the journal: docs/internals/decisions/fresh-rows.md. */
 
 import { DAY_MS } from '../core/clock.ts';
 import { repeat, repeatSerially } from '../core/repeat.ts';

@@ -1,4 +1,4 @@
-/** Keeps a copy of the database away from the original's hosts: docs/formats/hsm-host.md, "The last commit". */
+/** Keeps a copy of the database away from the original's hosts: docs/internals/formats/hsm-host.md, "The last commit". */
 import { type Commits, hostAheadRow } from '../hsm-host/last-commit.ts';
 import { outsideTerm } from '../platform/database/leader.ts';
 import type { PostgresStore } from '../platform/database/postgres/store.ts';

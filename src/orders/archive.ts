@@ -1,4 +1,4 @@
-/** Writes the members of an order's archive: docs/formats/order-archive.md. */
+/** Writes the members of an order's archive: docs/internals/formats/order-archive.md. */
 
 import { createHash } from 'node:crypto';
 import type { TarPackController } from 'modern-tar';

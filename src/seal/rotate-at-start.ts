@@ -1,4 +1,4 @@
-/** The start of a front that rotates the seal: docs/decisions/seal-slots.md. */
+/** The start of a front that rotates the seal: docs/internals/decisions/seal-slots.md. */
 
 import { hostname } from 'node:os';
 import { ServiceError } from '../core/errors.ts';

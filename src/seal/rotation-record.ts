@@ -1,4 +1,4 @@
-/** The record that a rotation of the seal writes while the earlier keys are still in force: docs/formats/seal-file.md. */
+/** The record that a rotation of the seal writes while the earlier keys are still in force: docs/internals/formats/seal-file.md. */
 import { assertDefined } from '../core/ids.ts';
 import type { RowAuthenticator, Rows } from '../platform/database/rows-contract.ts';
 import { settingTable } from '../platform/database/table.ts';

@@ -1,6 +1,6 @@
 /**
  * The front's part of `seal rotate`. It runs at startup, while nothing is served, and every step can be repeated after
- * a crash: docs/decisions/seal-slots.md.
+ * a crash: docs/internals/decisions/seal-slots.md.
  */
 
 import { assertDefined } from '../core/ids.ts';

@@ -151,6 +151,6 @@ export interface SealedPoint {
   readonly generation: number;
   /** Milliseconds since the epoch. */
   readonly time: number;
-  /** The blob of docs/formats/domain-state.md. */
+  /** The blob of docs/internals/formats/domain-state.md. */
   readonly domainState: Uint8Array;
 }

@@ -1,4 +1,4 @@
-/** The sizes and names of docs/formats/volume.md. */
+/** The sizes and names of docs/internals/formats/volume.md. */
 import { join } from 'node:path';
 import type { HostKind } from '../hsm-host/preshared-key.ts';
 

@@ -1,5 +1,5 @@
 /**
- * Every message from a front to the volume host (docs/formats/volume.md). An image is the content of a volume or
+ * Every message from a front to the volume host (docs/internals/formats/volume.md). An image is the content of a volume or
  * snapshot, and a pool holds the blocks of all images under one data key.
  *
  * Each request can be repeated, by any front, and its effect on files is durable when the reply arrives. Nothing

@@ -1,5 +1,5 @@
 /**
- * The frame format of all socket pairs between Lockholm's processes (docs/formats/engine-frames.md):
+ * The frame format of all socket pairs between Lockholm's processes (docs/internals/formats/engine-frames.md):
  *
  *   u32  length of what follows, 5 to 1 MiB
  *   u32  request id, repeated by the reply

@@ -1,5 +1,5 @@
 /**
- * Requests and replies over one socket, in frames (docs/formats/engine-frames.md). Both ends can send requests. Request
+ * Requests and replies over one socket, in frames (docs/internals/formats/engine-frames.md). Both ends can send requests. Request
  * codes are 1 to 127, and a reply has its request's code plus 128. An error reply has code 0, the u8 number of
  * the error in the protocol's `LinkErrors`, and a message.
  */

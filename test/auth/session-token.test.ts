@@ -12,7 +12,7 @@ import {
 } from '../../src/platform/auth/session.ts';
 import vector from '../vectors/session-token.json' with { type: 'json' };
 
-test('a token and its secret match docs/formats/session-token.md', () => {
+test('a token and its secret match docs/internals/formats/session-token.md', () => {
   assert.equal(encodeSession(vector.claims as unknown as SessionClaims), vector.token);
   assert.deepEqual(decodeSession(vector.token), vector.claims);
   const keys = [{ id: 3, created: 0, key: createSecretKey(vector.sessionKey, 'hex') }];

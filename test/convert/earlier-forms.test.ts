@@ -1,4 +1,4 @@
-/** Data from before commit 3af76ff0 gets one sentence and is left as it is: docs/decisions/compatibility.md. */
+/** Data from before commit 3af76ff0 gets one sentence and is left as it is: docs/internals/decisions/compatibility.md. */
 import assert from 'node:assert/strict';
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

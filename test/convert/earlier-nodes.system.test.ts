@@ -1,4 +1,4 @@
-/** A node refuses a PostgreSQL database with rows in an earlier form: docs/decisions/compatibility.md. */
+/** A node refuses a PostgreSQL database with rows in an earlier form: docs/internals/decisions/compatibility.md. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';

@@ -1,4 +1,4 @@
-/** The worked cases, each cell exactly. docs/decisions/custody-truths.md says where an attempt corrected one. */
+/** The worked cases, each cell exactly. docs/internals/decisions/custody-truths.md says where an attempt corrected one. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Subject } from '../../src/custody/judge.ts';

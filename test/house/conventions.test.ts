@@ -85,7 +85,7 @@ test('files are short', () => {
   for (const path of Object.keys(longFiles)) assert.ok(long.includes(path), `${path} is not long any more`);
 });
 
-for (const folder of ['docs/formats', 'docs/decisions']) {
+for (const folder of ['docs/internals/formats', 'docs/internals/decisions']) {
   test(`each page of ${folder} is in its index`, () => {
     const index = `${folder}/README.md`;
     const pages = projectFiles().filter((path) => posix.dirname(path) === folder && path.endsWith('.md'));

@@ -38,7 +38,7 @@ after(() => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-/** Stores a key with rules, as docs/formats/hsm-store.md describes them. */
+/** Stores a key with rules, as docs/internals/formats/hsm-store.md describes them. */
 function store(material: KeyObject, values: AttributeValues, rules: readonly string[]): string {
   const isSecret = material.type === 'secret';
   const publicKey = () => (material.type === 'public' ? material : createPublicKey(material));

@@ -230,7 +230,7 @@ test('an altered or truncated audit log is detected at the start', async () => {
 });
 
 /**
- * docs/formats/hsm-store.md: the chain begins at the first bytes that are not zero, apart from the high bytes of a
+ * docs/internals/formats/hsm-store.md: the chain begins at the first bytes that are not zero, apart from the high bytes of a
  * length.
  */
 function recordsOf(log: Buffer): readonly { readonly at: number; readonly size: number }[] {

@@ -19,7 +19,10 @@ const item: ListedItem = {
 const chunks = (text: string) => ReadableStream.from([Buffer.from(text)]);
 
 test('the paths of members match the vectors of the format', () => {
-  const page = readFileSync(new URL('../../docs/formats/order-archive.md', import.meta.url), 'utf8');
+  const page = readFileSync(
+    new URL('../../docs/internals/formats/order-archive.md', import.meta.url),
+    'utf8',
+  );
   const vectors = [...page.matchAll(/^\| (\d+) \| `([^`]*)` \| `([^`]*)` \|$/gm)];
   assert.equal(vectors.length, 4);
   for (const [, number, name = '', path] of vectors) assert.equal(contentPath(Number(number), name), path);

@@ -1,4 +1,4 @@
-/** The rows by which the nodes of one database share a backup: docs/formats/nodes.md. */
+/** The rows by which the nodes of one database share a backup: docs/internals/formats/nodes.md. */
 
 import { ofRunningNodes } from '../../platform/database/nodes.ts';
 import { defineTable } from '../../platform/database/table.ts';

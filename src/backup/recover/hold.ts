@@ -1,4 +1,4 @@
-/** A held front and `lockholm recover` exchange these: docs/formats/history.md, "Holds". */
+/** A held front and `lockholm recover` exchange these: docs/internals/formats/history.md, "Holds". */
 import { choicePath } from '../../platform/files/data-files.ts';
 import { readFileIfExists } from '../../platform/files/durable-file.ts';
 

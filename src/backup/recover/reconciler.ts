@@ -1,5 +1,5 @@
 /**
- * Decides whether the gate of a database opens: docs/decisions/one-history.md.
+ * Decides whether the gate of a database opens: docs/internals/decisions/one-history.md.
  *
  * Each node leaves its history at the gate. If all that were running find everything that they have seen, the gate opens
  * at once. Otherwise the repository is asked, and the database is rolled forward if that is ahead. What is still missing

@@ -1,4 +1,4 @@
-/** Archives: records, followed by an authenticated summary (docs/formats/backup-repository.md, "Archives"). */
+/** Archives: records, followed by an authenticated summary (docs/internals/formats/backup-repository.md, "Archives"). */
 
 import { createHash, hash } from 'node:crypto';
 import { canonicalJson } from '../../core/canonical-json.ts';

@@ -1,4 +1,4 @@
-/** A repository in a bucket of another S3 store, which gets only ciphertext: docs/formats/backup-bucket.md. */
+/** A repository in a bucket of another S3 store, which gets only ciphertext: docs/internals/formats/backup-bucket.md. */
 
 import { randomUUID } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';

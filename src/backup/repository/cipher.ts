@@ -1,4 +1,4 @@
-/** Encrypts the files and names of a repository for a bucket: docs/formats/backup-bucket.md. */
+/** Encrypts the files and names of a repository for a bucket: docs/internals/formats/backup-bucket.md. */
 
 import { createHash, createSecretKey, hash, type KeyObject } from 'node:crypto';
 import { FIXED_NONCE, GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmEncrypt, gcmOpen } from '../../core/gcm.ts';

@@ -1,4 +1,4 @@
-/** All access to the files of a repository, and their names (docs/formats/backup-repository.md). */
+/** All access to the files of a repository, and their names (docs/internals/formats/backup-repository.md). */
 
 import { hash, randomUUID } from 'node:crypto';
 import { basename } from 'node:path';

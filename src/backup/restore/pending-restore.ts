@@ -1,4 +1,4 @@
-/** The file that marks a restored data folder until its first start: docs/formats/backup-repository.md. */
+/** The file that marks a restored data folder until its first start: docs/internals/formats/backup-repository.md. */
 
 import type { Row } from '../../platform/database/contract.ts';
 import type { RowAuthenticator } from '../../platform/database/rows-contract.ts';

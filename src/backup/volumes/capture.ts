@@ -1,4 +1,4 @@
-/** A capture is the content of a volume or snapshot at one instant, for backups: docs/formats/volume-capture.md. */
+/** A capture is the content of a volume or snapshot at one instant, for backups: docs/internals/formats/volume-capture.md. */
 
 import { hash } from 'node:crypto';
 import { defineTable } from '../../platform/database/table.ts';

@@ -1,4 +1,4 @@
-/** Replays the approvals and reviews of a log under the rules of their time: docs/formats/approvals.md, "Replay". */
+/** Replays the approvals and reviews of a log under the rules of their time: docs/internals/formats/approvals.md, "Replay". */
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '../../core/errors.ts';
 import { findSshSigner } from '../../core/ssh-signature.ts';

@@ -1,4 +1,4 @@
-/** The entries of a log that need an approval once the server has custodians: docs/formats/approvals.md, "Replay". */
+/** The entries of a log that need an approval once the server has custodians: docs/internals/formats/approvals.md, "Replay". */
 import type { ParsedEvent } from '../../platform/audit/entry.ts';
 import type { Statement } from '../../platform/service/custodians/actions.ts';
 import type { CoveredAction } from '../../platform/service/custodians/rules.ts';

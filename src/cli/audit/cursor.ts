@@ -1,4 +1,4 @@
-/** `audit tail --cursor`: a file that records the last entry that was printed (docs/formats/journal.md, "Cursors"). */
+/** `audit tail --cursor`: a file that records the last entry that was printed (docs/internals/formats/journal.md, "Cursors"). */
 
 import { repeat } from '../../core/repeat.ts';
 import type { JournalEntry } from '../../platform/audit/contract.ts';

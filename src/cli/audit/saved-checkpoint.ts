@@ -1,4 +1,4 @@
-/** The checkpoint that `audit verify` saved last time: docs/formats/log-tree.md, "Saved checkpoints". */
+/** The checkpoint that `audit verify` saved last time: docs/internals/formats/log-tree.md, "Saved checkpoints". */
 import { resolve } from 'node:path';
 import { type Checkpoint, openCheckpoint } from '../../core/tlog/checkpoint.ts';
 import { TlogError } from '../../core/tlog/merkle.ts';

@@ -1,4 +1,4 @@
-/** Checks segment files before their entries get MACs: docs/formats/journal-segments.md, "Conversion". */
+/** Checks segment files before their entries get MACs: docs/internals/formats/journal-segments.md, "Conversion". */
 import type { Log } from '../../core/log.ts';
 import type { TileTree } from '../../core/tlog/tiles.ts';
 import { type JournalEntry, JournalError } from '../../platform/audit/contract.ts';

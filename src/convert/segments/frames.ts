@@ -1,6 +1,6 @@
 /**
  * Records of a journal file: u32 length of the payload, u32 that identifies the write that appended it, payload.
- * Big-endian. docs/formats/journal-segments.md, "Records".
+ * Big-endian. docs/internals/formats/journal-segments.md, "Records".
  */
 import type { FileHandle } from 'node:fs/promises';
 

@@ -1,4 +1,4 @@
-/** Reads a folder of segment files in order, and checks every hash: docs/formats/journal-segments.md. */
+/** Reads a folder of segment files in order, and checks every hash: docs/internals/formats/journal-segments.md. */
 import { join } from 'node:path';
 import { type JournalEntry, JournalError } from '../../platform/audit/contract.ts';
 import { eventId } from '../../platform/audit/entry.ts';

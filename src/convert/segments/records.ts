@@ -1,4 +1,4 @@
-/** Encodes entries as the records of a segment's two files: docs/formats/journal-segments.md, "Records". */
+/** Encodes entries as the records of a segment's two files: docs/internals/formats/journal-segments.md, "Records". */
 import type { EncodedEvent } from '../../platform/audit/contract.ts';
 import { eventId, leafHash } from '../../platform/audit/entry.ts';
 import { SALT_SIZE } from '../../platform/audit/event-buffers.ts';

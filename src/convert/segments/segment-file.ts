@@ -1,5 +1,5 @@
 /**
- * The two files of a segment and their headers: docs/formats/journal-segments.md, "Segments".
+ * The two files of a segment and their headers: docs/internals/formats/journal-segments.md, "Segments".
  *
  *   8   magic         `LHjournl` (envelopes) or `LHbodies`
  *   u32 version       2

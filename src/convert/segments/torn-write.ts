@@ -1,7 +1,7 @@
 /**
  * Distinguishes a torn write from damage. The journal writes one batch at a time to both files, over zeros, and begins
  * the next only when both are durable. So a kill or a power cut may leave sectors of the last write unwritten, but no
- * part of a later write. Anything else is damage, which is never truncated: docs/formats/journal-segments.md, "Recovery".
+ * part of a later write. Anything else is damage, which is never truncated: docs/internals/formats/journal-segments.md, "Recovery".
  */
 import type { FileHandle } from 'node:fs/promises';
 import { ENVELOPE_MAX } from '../../platform/audit/event.ts';

@@ -1,4 +1,4 @@
-/** The log's key signs checkpoints (c2sp.org/tlog-checkpoint) and statements. See docs/formats/log-tree.md. */
+/** The log's key signs checkpoints (c2sp.org/tlog-checkpoint) and statements. See docs/internals/formats/log-tree.md. */
 import { hash } from 'node:crypto';
 import { HASH_SIZE, TlogError, type TreeHead } from './merkle.ts';
 import { isSignedBy, type Note, parseNote, type VerifierKey, verifierKey, verifyNote } from './note.ts';

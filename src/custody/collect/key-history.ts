@@ -52,7 +52,7 @@ export interface MaterialHistory {
   readonly hsmOrigin?: ExportedKey['origin'];
   /**
    * What holds the material. A `client` sends it with each request (SSE-C), and the server does not store it. The
-   * material of a key in an external key store counts as the engine's alone: docs/decisions/external-key-stores.md.
+   * material of a key in an external key store counts as the engine's alone: docs/internals/decisions/external-key-stores.md.
    */
   readonly backend: Exclude<BackendName, 'external'> | 'client' | 'volume';
   /** The material's identifiers in the HSMs that exported it, according to their receipts. */

@@ -1,6 +1,6 @@
 /**
  * The graph of principals: anybody, each issuer, account, user and role, and who can act as whom. An account stands for
- * all its present and future principals. See docs/decisions/custody-reach.md.
+ * all its present and future principals. See docs/internals/decisions/custody-reach.md.
  */
 
 import { type AccountId, parseAccountId, rootArn } from '../../core/ids.ts';

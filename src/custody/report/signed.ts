@@ -1,4 +1,4 @@
-/** Signs the pages of a report, and verifies a file of them: docs/formats/evidence.md, "Signed custody report". */
+/** Signs the pages of a report, and verifies a file of them: docs/internals/formats/evidence.md, "Signed custody report". */
 import { hash } from 'node:crypto';
 import { isObject } from '../../core/json.ts';
 import type { ReportCustodyResponse } from '../../core/shapes/lockholm.ts';

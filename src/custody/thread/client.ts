@@ -1,5 +1,5 @@
 /**
- * Answers custody questions on a thread of their own (docs/decisions/taking-turns.md). An evaluation can take a second
+ * Answers custody questions on a thread of their own (docs/internals/decisions/taking-turns.md). An evaluation can take a second
  * and cannot be interrupted. The thread has no state of the server: it asks the front for each row and fact.
  */
 import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads';

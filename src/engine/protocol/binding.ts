@@ -1,6 +1,6 @@
 /**
  * A binding is the purpose of a token, and the associated data of its encryption. Encoded as u8 version, then each
- * field in this order as u8 length and UTF-8 bytes. See docs/formats/token.md.
+ * field in this order as u8 length and UTF-8 bytes. See docs/internals/formats/token.md.
  */
 
 import { FrameError } from '../../wire/codec.ts';

@@ -1,6 +1,6 @@
 /**
  * The unencrypted header of a ciphertext of SYMMETRIC_DEFAULT, which names scheme, key and material so that Decrypt
- * needs no KeyId. Authenticated: the whole header is associated data. Layout (docs/formats/ciphertext.md):
+ * needs no KeyId. Authenticated: the whole header is associated data. Layout (docs/internals/formats/ciphertext.md):
  *
  *   u8  scheme       1 = material held by the engine, 2 = material held by an HSM, 3 = engine and external key
  *   u8  key id form  0 = UUID, 1 = multi-Region (mrk-)
@@ -22,7 +22,7 @@ const NONCE_SIZE = 16;
 /** Bytes before the nonce. */
 export const NAME_SIZE = HEADER_SIZE - NONCE_SIZE;
 const TAG_SIZE = 16;
-/** Begins the context of the XKS proxy's ciphertexts, and no encryption context (docs/formats/xks-ciphertext.md). */
+/** Begins the context of the XKS proxy's ciphertexts, and no encryption context (docs/internals/formats/xks-ciphertext.md). */
 export const XKS_CONTEXT = Buffer.from('\xff\xff\xff\xfflockholm/xks/1\0', 'latin1');
 
 export interface CiphertextHeader {

@@ -1,4 +1,4 @@
-/** The key that encrypts a backup repository in a bucket: docs/formats/backup-bucket.md. It opens no token. */
+/** The key that encrypts a backup repository in a bucket: docs/internals/formats/backup-bucket.md. It opens no token. */
 import { derive, kdfLabel } from '../../core/kdf.ts';
 import type { SealKeys } from './document.ts';
 

@@ -1,4 +1,4 @@
-/** A seal with slots, each of which wraps the root key: docs/formats/seal-file.md, "Version 2". */
+/** A seal with slots, each of which wraps the root key: docs/internals/formats/seal-file.md, "Version 2". */
 import { createHash, createSecretKey, type KeyObject, randomBytes } from 'node:crypto';
 import { canonicalJson } from '../../core/canonical-json.ts';
 import { FIXED_NONCE, gcmEncrypt, gcmOpen } from '../../core/gcm.ts';

@@ -1,5 +1,5 @@
 /**
- * The text of a file seal (docs/formats/seal-file.md), three lines each ended by a newline: `lockholm-seal-file-v1`,
+ * The text of a file seal (docs/internals/formats/seal-file.md), three lines each ended by a newline: `lockholm-seal-file-v1`,
  * the root key in base64, and the first 16 bytes of HMAC-SHA-256(root key, "lockholm-seal-file-v1 check") in
  * hexadecimal, which detects a torn write.
  */

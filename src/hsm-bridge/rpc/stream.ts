@@ -1,5 +1,5 @@
 /**
- * The framing of p11-kit's RPC protocol (docs/formats/p11-kit-rpc.md). The client sends one byte, its version. After
+ * The framing of p11-kit's RPC protocol (docs/internals/formats/p11-kit-rpc.md). The client sends one byte, its version. After
  * that, a frame is a call number, the lengths of options and body, and those two. Threads of the client share the
  * stream, so calls run concurrently.
  */

@@ -1,4 +1,4 @@
-/** The values in p11-kit's messages (docs/formats/p11-kit-rpc.md). Each has letters in the signature of its message. */
+/** The values in p11-kit's messages (docs/internals/formats/p11-kit-rpc.md). Each has letters in the signature of its message. */
 import type { Reader, Writer } from '../../wire/codec.ts';
 
 export interface Argument<T> {

@@ -1,5 +1,5 @@
 /**
- * Backups (docs/formats/hsm-store.md, "Backup"): all objects except the members, encrypted under a key that is
+ * Backups (docs/internals/formats/hsm-store.md, "Backup"): all objects except the members, encrypted under a key that is
  * wrapped like the storage key. Removed objects are not included, because a restored cluster has no members with
  * older changes.
  */
@@ -15,7 +15,7 @@ import type { UnlockedHsm } from '../unlocked-hsm.ts';
 import { type BackupHeader, formatBackupHeader, readBackupHeader } from './header.ts';
 
 export const MAX_BACKUP = 64 * 1024 * 1024;
-/** The maximum length of a list in a frame (docs/formats/engine-frames.md). */
+/** The maximum length of a list in a frame (docs/internals/formats/engine-frames.md). */
 const MAX_OBJECTS = 100_000;
 const sealedForm = struct({ nonce: bytes, sealed: bytes });
 

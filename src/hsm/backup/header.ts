@@ -1,5 +1,5 @@
 /**
- * The header of a backup (docs/formats/hsm-store.md, "Backup"). A client that restores the backup needs only the
+ * The header of a backup (docs/internals/formats/hsm-store.md, "Backup"). A client that restores the backup needs only the
  * header to open its key, and the MAC proves that the key belongs to this backup.
  */
 import { createHmac, type KeyObject, timingSafeEqual } from 'node:crypto';

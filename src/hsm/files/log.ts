@@ -1,5 +1,5 @@
 /**
- * The log: a chain of encrypted records (docs/formats/hsm-store.md, "Log"). Records are only appended. The one
+ * The log: a chain of encrypted records (docs/internals/formats/hsm-store.md, "Log"). Records are only appended. The one
  * exception: the record of a deleted key is overwritten.
  */
 import { createSecretKey, type KeyObject, randomFillSync } from 'node:crypto';

@@ -1,5 +1,5 @@
 /**
- * The objects in a store. Kinds below 128 are replicated to every member (docs/formats/hsm-protocol.md, "Members"); the
+ * The objects in a store. Kinds below 128 are replicated to every member (docs/internals/formats/hsm-protocol.md, "Members"); the
  * others are local. Secrets are held as KeyObjects, and serialized only for the store, a member or a backup.
  */
 import { createPrivateKey, createPublicKey, createSecretKey, type KeyObject } from 'node:crypto';

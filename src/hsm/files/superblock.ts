@@ -1,4 +1,4 @@
-/** The superblock (docs/formats/hsm-store.md): the metadata that is readable without the storage key. */
+/** The superblock (docs/internals/formats/hsm-store.md): the metadata that is readable without the storage key. */
 import { createHash, createHmac, type KeyObject, timingSafeEqual } from 'node:crypto';
 import { derive, kdfLabel } from '../../core/kdf.ts';
 import {

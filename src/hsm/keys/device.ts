@@ -1,5 +1,5 @@
 /**
- * The keys of a cluster that stands in front of a device (docs/decisions/devices.md). The device generates and uses
+ * The keys of a cluster that stands in front of a device (docs/internals/decisions/devices.md). The device generates and uses
  * them. The HSM stores their labels and the PIN, and reaches the device through a broker, which its host starts.
  */
 import type { Socket } from 'node:net';
@@ -35,7 +35,7 @@ const LOGIN_MS = 8_000;
 const PROBE_MS = 2_000;
 /** After a failed connection, calls fail at once for this long, so that a module that crashes is not loaded in a loop. */
 const RETRY_MS = 500;
-/** Precedes plaintext and associated data, because some modules fail on empty ones (docs/formats/hsm-protocol.md). */
+/** Precedes plaintext and associated data, because some modules fail on empty ones (docs/internals/formats/hsm-protocol.md). */
 const HEADER = Buffer.from([0, 0, 0, 1]);
 const NO_PIN = 'it has no valid PIN. An administrator enters it with: lockholm hsm device login';
 

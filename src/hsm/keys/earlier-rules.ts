@@ -1,5 +1,5 @@
 /**
- * Reads the rules that commit 3af76ff0 learned from the use of keys (docs/formats/hsm-store.md, "Keys"). Nothing writes
+ * Reads the rules that commit 3af76ff0 learned from the use of keys (docs/internals/formats/hsm-store.md, "Keys"). Nothing writes
  * them any more. They are converted when a key is read, so members and backups of both versions agree without a
  * migration. This cannot be in `convert/`, because only an unlocked HSM can read its store.
  */

@@ -1,5 +1,5 @@
 /**
- * Encryption with keys of an HSM (docs/formats/hsm-protocol.md). For KMS each message has a derived key of its own,
+ * Encryption with keys of an HSM (docs/internals/formats/hsm-protocol.md). For KMS each message has a derived key of its own,
  * so the number of messages is not limited. Data keys use AES-GCM with random IVs, which SP 800-38D, section 8.3,
  * limits to 2^32 messages a key.
  */

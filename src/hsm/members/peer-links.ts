@@ -1,5 +1,5 @@
 /**
- * Connections with the other members (docs/formats/hsm-protocol.md, "Members"), over sockets that the host provides.
+ * Connections with the other members (docs/internals/formats/hsm-protocol.md, "Members"), over sockets that the host provides.
  */
 import type { KeyObject, X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';

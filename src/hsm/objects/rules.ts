@@ -1,4 +1,4 @@
-/** The rules for templates, and for the uses of a key (docs/decisions/hsm-objects.md). */
+/** The rules for templates, and for the uses of a key (docs/internals/decisions/hsm-objects.md). */
 import type { KeyObject } from 'node:crypto';
 import { CKM, CKO } from '../../pkcs11/constants.ts';
 import type { Key, Material } from '../files/objects.ts';

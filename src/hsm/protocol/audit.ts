@@ -1,5 +1,5 @@
 /**
- * The audit log of an HSM (docs/formats/hsm-store.md, "Audit log"). Each line has canonical JSON, a tab and a
+ * The audit log of an HSM (docs/internals/formats/hsm-store.md, "Audit log"). Each line has canonical JSON, a tab and a
  * signature, and the JSON has the hash of the line before it. The HSM's identity key signs. An HSM without keys
  * (locked, zeroized) writes `-`: the next signature covers such lines through the hash chain.
  */

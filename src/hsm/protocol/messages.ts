@@ -1,5 +1,5 @@
 /**
- * Every message between clients and HSMs, defined once for both (docs/formats/hsm-protocol.md). Only clients send
+ * Every message between clients and HSMs, defined once for both (docs/internals/formats/hsm-protocol.md). Only clients send
  * requests. A stored key leaves the HSM only if it is extractable, only to its owner, and only with a receipt.
  *
  * `who` is the role that may send a message (`anyone` needs no login), and `when` is the state that the HSM must be in.
@@ -262,7 +262,7 @@ export const messages = {
     struct({ sealed: bytes, ...uses, destinationUses: u64 }),
   ),
 
-  // Objects and mechanisms of PKCS #11 (docs/decisions/hsm-objects.md). They include the keys of the messages above,
+  // Objects and mechanisms of PKCS #11 (docs/internals/decisions/hsm-objects.md). They include the keys of the messages above,
   // and `deleteKey` is C_DestroyObject. Unless its template has CKA_TOKEN, an object lasts as long as this login.
   /** C_CreateObject. A secret or private key that arrives this way has the origin `imported`. */
   createObject: define(70, 'crypto-user', 'active', struct({ template }), struct(handle)),

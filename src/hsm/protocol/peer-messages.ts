@@ -1,5 +1,5 @@
 /**
- * The messages between members of a cluster (docs/formats/hsm-protocol.md). They run in TLS 1.3, in which both
+ * The messages between members of a cluster (docs/internals/formats/hsm-protocol.md). They run in TLS 1.3, in which both
  * members authenticate with their identity keys, so hosts and networks see only ciphertext. Both ends can send
  * requests.
  */

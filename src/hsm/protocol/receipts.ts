@@ -1,5 +1,5 @@
 /**
- * Receipts: statements that an HSM signs as evidence (docs/formats/hsm-protocol.md). A receipt has canonical JSON, an
+ * Receipts: statements that an HSM signs as evidence (docs/internals/formats/hsm-protocol.md). A receipt has canonical JSON, an
  * ECDSA P-256 signature with SHA-256 over a fixed prefix and the JSON, and the certificates to verify it. It stays
  * valid for years, because it is verified at the time that it states.
  */

@@ -52,7 +52,7 @@ export const keyOrigins = ['generated', 'unwrapped', 'imported', 'derived', 'rea
 export type KeyOrigin = (typeof keyOrigins)[number];
 
 /**
- * The HSMs' promise about a key (docs/decisions/hsm-objects.md).
+ * The HSMs' promise about a key (docs/internals/decisions/hsm-objects.md).
  * - `never-leaves`: it was generated as not extractable.
  * - `trusted-wrap`: it was generated with CKA_WRAP_WITH_TRUSTED, and comes back only as the trusted key's template says.
  * - `as-its-blob`: it is as safe as each wrapped copy, the key that unwraps that copy, and the place that it came from.

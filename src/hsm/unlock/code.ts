@@ -1,5 +1,5 @@
 /**
- * The printed form of an unlock code (docs/formats/hsm-store.md): 16 random bytes and a check byte in Crockford's
+ * The printed form of an unlock code (docs/internals/formats/hsm-store.md): 16 random bytes and a check byte in Crockford's
  * base 32, which avoids letters that look alike, in seven groups of four.
  */
 import { createHash } from 'node:crypto';

@@ -1,4 +1,4 @@
-/** Wraps: who can open the storage key of an HSM, and the key of a backup (docs/formats/hsm-store.md, "Wraps"). */
+/** Wraps: who can open the storage key of an HSM, and the key of a backup (docs/internals/formats/hsm-store.md, "Wraps"). */
 import {
   createPrivateKey,
   createPublicKey,

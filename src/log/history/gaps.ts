@@ -1,4 +1,4 @@
-/** Records the times from which the journal may lack events, for the operator and every account: docs/formats/history.md. */
+/** Records the times from which the journal may lack events, for the operator and every account: docs/internals/formats/history.md. */
 import { rootArn } from '../../core/ids.ts';
 import { GAPS_ROW } from '../../platform/audit/fresh-rows/row-log.ts';
 import { JOURNAL_GAP } from '../../platform/audit/lockholm-event.ts';

@@ -1,4 +1,4 @@
-/** Keeps what a node has seen in its data folder, where the database cannot take it back: docs/formats/history.md. */
+/** Keeps what a node has seen in its data folder, where the database cannot take it back: docs/internals/formats/history.md. */
 import { existsSync, readFileSync } from 'node:fs';
 import type { TreeRecord } from '../../platform/audit/tree-rows.ts';
 import { coalesceRuns } from '../../platform/database/coalesce-runs.ts';

@@ -1,5 +1,5 @@
 /**
- * A `History` says how far a server had come when a node last saw it: docs/decisions/one-history.md.
+ * A `History` says how far a server had come when a node last saw it: docs/internals/decisions/one-history.md.
  *
  * A database can go back in time, through a failover, a snapshot or a copy, and it cannot notice that itself. The lost
  * commits cannot be inspected either, so a history has a position for each kind of loss. Indexes alone would not do,

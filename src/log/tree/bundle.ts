@@ -1,4 +1,4 @@
-/** The bytes of a bundle, and how a tile is found: docs/formats/log-tree.md, "Bundles". */
+/** The bytes of a bundle, and how a tile is found: docs/internals/formats/log-tree.md, "Bundles". */
 import { crc32 } from 'node:zlib';
 import { TlogError } from '../../core/tlog/merkle.ts';
 import { TILE_BYTES, TILE_WIDTH } from '../../core/tlog/tiles.ts';

@@ -1,4 +1,4 @@
-/** Builds the next digest of each account: docs/formats/log-tree.md, "Digests". */
+/** Builds the next digest of each account: docs/internals/formats/log-tree.md, "Digests". */
 import { hash } from 'node:crypto';
 import { canonicalJson } from '../../core/canonical-json.ts';
 import { parseAccountId } from '../../core/ids.ts';

@@ -1,4 +1,4 @@
-/** Keeps the tree over the journal, and publishes its checkpoints: docs/decisions/log-tree.md. */
+/** Keeps the tree over the journal, and publishes its checkpoints: docs/internals/decisions/log-tree.md. */
 import { hash } from 'node:crypto';
 import { messageOf, ServiceError } from '../../core/errors.ts';
 import { assertDefined } from '../../core/ids.ts';

@@ -1,4 +1,4 @@
-/** The file with which a tenant joins a server: docs/formats/join-file.md. */
+/** The file with which a tenant joins a server: docs/internals/formats/join-file.md. */
 
 import Type, { type Static } from 'typebox';
 import { certificatesIn } from '../../platform/files/trust/validity.ts';

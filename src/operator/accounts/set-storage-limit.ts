@@ -5,7 +5,7 @@ import { operatorOperation } from '../../platform/service/operator/operation.ts'
 import { accountId, count, flag, structure } from '../../platform/service/operator/shapes.ts';
 import type { OperatorParts } from '../parts.ts';
 
-/** Sets the limits of an account: docs/decisions/ledger.md. */
+/** Sets the limits of an account: docs/internals/decisions/ledger.md. */
 export const setStorageLimit = ({ rows }: OperatorParts) =>
   operatorOperation({
     name: 'SetStorageLimit',

@@ -1,4 +1,4 @@
-/** The files that people sign: docs/formats/approvals.md. */
+/** The files that people sign: docs/internals/formats/approvals.md. */
 
 import Type, { type Static, type TSchema } from 'typebox';
 import { canonicalJson } from '../../core/canonical-json.ts';

@@ -1,4 +1,4 @@
-/** Enforces what follows from an operation's declaration: approval, and an entry in tenants' logs. See docs/decisions/approvals.md. */
+/** Enforces what follows from an operation's declaration: approval, and an entry in tenants' logs. See docs/internals/decisions/approvals.md. */
 
 import { hash, randomUUID } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';

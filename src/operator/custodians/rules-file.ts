@@ -1,4 +1,4 @@
-/** Validates the rules of custodians: docs/formats/approvals.md, "Rules". */
+/** Validates the rules of custodians: docs/internals/formats/approvals.md, "Rules". */
 
 import Type from 'typebox';
 import { messageOf, validationError } from '../../core/errors.ts';

@@ -27,7 +27,7 @@ interface Summary {
   requests: number;
 }
 
-/** Writes at most one event `AuthenticationFailed` a minute (docs/formats/journal.md). */
+/** Writes at most one event `AuthenticationFailed` a minute (docs/internals/formats/journal.md). */
 export class FailedAuthentication {
   readonly #events: EventParts;
   readonly #log: Log;

@@ -1,5 +1,5 @@
 /**
- * Refuses what would take an account over its limits, or into the disk's reserve: docs/decisions/ledger.md.
+ * Refuses what would take an account over its limits, or into the disk's reserve: docs/internals/decisions/ledger.md.
  *
  * The store keeps the true sums. Reading them for every commit would be slow, so each account has a tally in memory: the
  * sums as last read, plus the growth that this node has admitted since. Deletions are not subtracted, so the tally

@@ -1,4 +1,4 @@
-/** Decides whether an account may grow: docs/decisions/ledger.md. */
+/** Decides whether an account may grow: docs/internals/decisions/ledger.md. */
 
 import type { AtLimit, Call, Service } from '../../core/call.ts';
 import { CodedError } from '../../core/errors.ts';

@@ -22,7 +22,7 @@ interface Summary extends Pick<Call, 'account' | 'region' | 'time'> {
   readonly groups: Map<string, Group>;
 }
 
-/** Writes at most one event `CallsThrottled` a minute for each party of the journal budget (docs/formats/journal.md). */
+/** Writes at most one event `CallsThrottled` a minute for each party of the journal budget (docs/internals/formats/journal.md). */
 export class ThrottledCalls {
   readonly #write: (facts: EventFacts) => Promise<void>;
   readonly #clock: Clock;

@@ -1,4 +1,4 @@
-/** The entries by which an account checks that its log is complete: docs/formats/log-tree.md, "Digests". */
+/** The entries by which an account checks that its log is complete: docs/internals/formats/log-tree.md, "Digests". */
 import { createHash } from 'node:crypto';
 import { accountInArn } from '../../core/ids.ts';
 import { TlogError } from '../../core/tlog/merkle.ts';
@@ -43,7 +43,7 @@ export const isDigest = (entry: WithEnvelope): boolean =>
 const [FAILED, SHARED] = [Buffer.from('"errorCode":'), Buffer.from('"shared":')];
 
 /**
- * Whether digests cover an entry, whose envelope the account may then read: docs/decisions/tenant-proofs.md. Digests are
+ * Whether digests cover an entry, whose envelope the account may then read: docs/internals/decisions/tenant-proofs.md. Digests are
  * chained instead.
  */
 export function isDigested(entry: WithEnvelope): boolean {

@@ -1,5 +1,5 @@
 /**
- * The interface of the journal. Formats: docs/formats/journal.md.
+ * The interface of the journal. Formats: docs/internals/formats/journal.md.
  *
  * An event is two canonical JSON texts. The envelope (at most 4 KiB, no personal data, immutable) becomes a Merkle
  * leaf: SHA-256(0x00 || envelope). It refers to the body by SHA-256(salt || body). The body holds the remaining

@@ -1,4 +1,4 @@
-/** Parses the events that event.ts encodes: docs/formats/journal.md, "Envelope" and "Body". */
+/** Parses the events that event.ts encodes: docs/internals/formats/journal.md, "Envelope" and "Body". */
 import { hash } from 'node:crypto';
 import type { Caller, KeyUse } from '../../core/call.ts';
 import type { JsonObject } from '../../core/json.ts';

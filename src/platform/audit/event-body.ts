@@ -1,6 +1,6 @@
 /**
  * Encodes the body of an event: the CloudTrail fields that are not in the envelope, as canonical JSON
- * (docs/formats/journal.md, "Body"). This runs for every request, so the text is concatenated by hand in key order. A
+ * (docs/internals/formats/journal.md, "Body"). This runs for every request, so the text is concatenated by hand in key order. A
  * property test compares it with canonicalJson. Field limits are CloudTrail's ("CloudTrail record contents").
  */
 

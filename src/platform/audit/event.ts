@@ -1,5 +1,5 @@
 /**
- * Encodes events: docs/formats/journal.md, "Envelope" and "Body". The encoding is frozen, because Merkle trees are
+ * Encodes events: docs/internals/formats/journal.md, "Envelope" and "Body". The encoding is frozen, because Merkle trees are
  * built over it. A change needs a new value of `v`, and the test vectors for old values must be kept.
  *
  * If a call uses resources of other accounts, each of them gets a copy of the event, so that an account's log shows

@@ -1,4 +1,4 @@
-/** The Merkle tree over the journal, as services see it: docs/formats/log-tree.md. Leaf n is entry n. */
+/** The Merkle tree over the journal, as services see it: docs/internals/formats/log-tree.md. Leaf n is entry n. */
 
 import type { Checkpoint, StatementPurpose } from '../../core/tlog/checkpoint.ts';
 import { TlogError } from '../../core/tlog/merkle.ts';

@@ -1,4 +1,4 @@
-/** The rows that keep the tree: docs/formats/log-tree.md, "Rows". */
+/** The rows that keep the tree: docs/internals/formats/log-tree.md, "Rows". */
 import type { TreeHead } from '../../core/tlog/merkle.ts';
 import { defineTable } from '../database/table.ts';
 import { TILES_FOLDER } from '../files/data-files.ts';

@@ -1,5 +1,5 @@
 /**
- * Sign-in links of the console, and the sessions that they open (docs/decisions/console.md). Each stands in for the
+ * Sign-in links of the console, and the sessions that they open (docs/internals/decisions/console.md). Each stands in for the
  * credential that asked for it: its caller is that credential's caller, looked up again for every request. A row has
  * only a hash of the key's id, from which an engine derives the secret. Backups leave the rows out.
  */

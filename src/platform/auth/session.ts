@@ -1,6 +1,6 @@
 /**
  * Temporary credentials. Sessions are not stored: the token contains the claims, and the engine derives the secret from
- * them (docs/formats/session-token.md). The permissions of the role or user are looked up on every call.
+ * them (docs/internals/formats/session-token.md). The permissions of the role or user are looked up on every call.
  */
 import type { Caller, SessionClaims } from '../../core/call.ts';
 import { rootArn } from '../../core/ids.ts';

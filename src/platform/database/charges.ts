@@ -1,5 +1,5 @@
 /**
- * Turns rows into entries of the ledger (docs/decisions/ledger.md). A row's entry depends on that row alone. A commit
+ * Turns rows into entries of the ledger (docs/internals/decisions/ledger.md). A row's entry depends on that row alone. A commit
  * adds the entries of the rows that it writes and subtracts those of the rows that it replaces, so the ledger always
  * equals the sum over all rows.
  */

@@ -36,7 +36,7 @@ export interface CommitEvent {
   readonly copies?: readonly CommitEvent[];
 }
 
-/** Events in the form in which they wait for numbering: docs/formats/journal-blocks.md, "Batches". */
+/** Events in the form in which they wait for numbering: docs/internals/formats/journal-blocks.md, "Batches". */
 export interface LogBatch {
   /** PostgreSQL chooses the id itself. SQLite is given one, because it shares the ids with the spool. */
   readonly id?: bigint;
@@ -62,7 +62,7 @@ export interface RowRange extends IdRange {
   readonly table: TableName;
 }
 
-/** The quantities that the ledger counts: docs/decisions/ledger.md. */
+/** The quantities that the ledger counts: docs/internals/decisions/ledger.md. */
 export interface Amounts {
   readonly rowCount: number;
   readonly rowBytes: number;

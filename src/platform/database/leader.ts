@@ -1,5 +1,5 @@
 /**
- * One node, the leader, does the background work (docs/decisions/several-nodes.md). Calls never need it.
+ * One node, the leader, does the background work (docs/internals/decisions/several-nodes.md). Calls never need it.
  *
  * The term is carried by the asynchronous context. Every commit that the work causes therefore requires the term, through
  * whichever object it is made. A leader that was frozen and replaced changes nothing when it thaws.

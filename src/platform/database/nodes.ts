@@ -1,4 +1,4 @@
-/** The rows by which the nodes of one database know each other and their leader: docs/formats/nodes.md. */
+/** The rows by which the nodes of one database know each other and their leader: docs/internals/formats/nodes.md. */
 
 import type { Rows, Stored } from './rows-contract.ts';
 import { scanAll } from './scan-all.ts';

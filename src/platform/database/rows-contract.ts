@@ -81,7 +81,7 @@ export interface Rows {
   commit(change: RowsChange): Promise<void>;
 }
 
-/** The input of a row's MAC: docs/formats/row-mac.md. */
+/** The input of a row's MAC: docs/internals/formats/row-mac.md. */
 export interface MacFacts extends Omit<Row, 'table' | 'mac'> {
   readonly table: TableName | 'outbox' | `log/${string}`;
 }

@@ -69,7 +69,7 @@ export interface TableDefinition<Row> {
   readonly backup: 'sync' | 'async' | 'never';
   /**
    * Whether an old, missing or revived row could change who has access, or what a custody report says. The journal then
-   * records each state, and any other is refused: docs/decisions/fresh-rows.md. `except` lists prefixes of ids.
+   * records each state, and any other is refused: docs/internals/decisions/fresh-rows.md. `except` lists prefixes of ids.
    */
   readonly isDeciding: boolean | { readonly except: readonly string[] };
   /** What the reset of a `--dev` server does with the rows. */
@@ -82,7 +82,7 @@ export interface TableDefinition<Row> {
   /** The content outside the database that a row refers to. */
   readonly files: { of(row: Row): readonly FileRef[] } | 'none';
   /**
-   * The account that pays for each row in the ledger: docs/decisions/ledger.md. With `none`, a call of a tenant MUST NOT
+   * The account that pays for each row in the ledger: docs/internals/decisions/ledger.md. With `none`, a call of a tenant MUST NOT
    * add more than a few small rows. Rows that an account must not learn of, such as a legal order's, MUST have `none`.
    */
   readonly charges: Charges<Row> | 'none';

@@ -1,6 +1,6 @@
 /**
  * Opens the data folder, and refuses one with a wrong owner, mode or format. The file VERSION marks a folder as
- * Lockholm's (docs/formats/store.md).
+ * Lockholm's (docs/internals/formats/store.md).
  */
 import { constants, existsSync, type Stats } from 'node:fs';
 import { access, chmod, mkdir, readdir, realpath, stat } from 'node:fs/promises';

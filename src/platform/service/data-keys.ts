@@ -27,7 +27,7 @@ interface Generated {
   readonly KeyMaterialId?: string;
 }
 
-/** A value that is encrypted under a data key of its own, for a row: docs/formats/encrypted-value.md. */
+/** A value that is encrypted under a data key of its own, for a row: docs/internals/formats/encrypted-value.md. */
 export interface EncryptedValue extends Pick<KmsDataKey, 'keyArn' | 'materialId'> {
   readonly format: 1;
   /** The data key as KMS encrypted it, in base64. */

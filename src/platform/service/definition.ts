@@ -45,7 +45,7 @@ export interface ServiceDefinition<Deps = unknown, Started extends Deps = Deps> 
    * Repeating an `allowed` operation MUST NOT keep adding rows. `internal` allows only the calls of other services.
    */
   readonly atLimit: Readonly<Record<string, AtLimit | 'internal'>>;
-  /** The operations that the console's listener serves. Only GetObject may return content: docs/decisions/console.md. */
+  /** The operations that the console's listener serves. Only GetObject may return content: docs/internals/decisions/console.md. */
   readonly inConsole: 'all' | readonly string[];
   /** Required if a table has `files`. */
   readonly content: ServiceContent<Started> | 'none';

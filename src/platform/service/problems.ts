@@ -1,6 +1,6 @@
 /**
  * A problem is a condition that needs the operator. Health checks, `lockholm status`, the metric `lockholm_problem`, the
- * alert rules and docs/operate/alerts.md all derive from the problems that subsystems declare.
+ * alert rules and docs/reference/alerts.md all derive from the problems that subsystems declare.
  */
 
 /** The most urgent comes first. `unready` and `degraded` appear in health checks, and their alerts are critical. */

@@ -1,7 +1,7 @@
 /**
  * Manages the domain state: loads it at startup, checks it against the journal, and reloads it into engines that lost
  * it. The slow engine proposes each change. It takes effect only after it is stored by compare-and-set, together with
- * its event (docs/formats/domain-state.md).
+ * its event (docs/internals/formats/domain-state.md).
  */
 
 import { EarlierFormError } from '../../core/earlier-form.ts';

@@ -1,4 +1,4 @@
-/** Narrows the API to what the console's origin may carry (docs/decisions/console.md). */
+/** Narrows the API to what the console's origin may carry (docs/internals/decisions/console.md). */
 import { accessDenied, ServiceError } from '../../core/errors.ts';
 import type { HttpHead } from '../../core/http-head.ts';
 import type { Protocol, Reply, Route } from '../../platform/api/protocol.ts';

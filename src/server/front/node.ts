@@ -1,4 +1,4 @@
-/** Makes a front one node of several: docs/decisions/several-nodes.md. */
+/** Makes a front one node of several: docs/internals/decisions/several-nodes.md. */
 
 import { hostname } from 'node:os';
 import { isLoopback } from '../../core/loopback.ts';

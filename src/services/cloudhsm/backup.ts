@@ -1,6 +1,6 @@
 /**
  * A backup of a cluster: one row of table `hsm-backup`, `<account>/<region>/<backup id>`. Its content is an encrypted
- * file on each host of the cluster (docs/formats/hsm-store.md, "Backup").
+ * file on each host of the cluster (docs/internals/formats/hsm-store.md, "Backup").
  */
 
 import type { AccountId, AccountRegion, Region } from '../../core/ids.ts';

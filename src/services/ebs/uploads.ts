@@ -9,7 +9,7 @@ import { defineTable, joinChanges } from '../../platform/database/table.ts';
 import { handlersOf, schedulerOf } from '../../platform/service/jobs.ts';
 import { release, snapshotTable } from '../ec2/index.ts';
 
-/** Ids are those of `blockRowId`. docs/formats/volume-capture.md describes the checksum. */
+/** Ids are those of `blockRowId`. docs/internals/formats/volume-capture.md describes the checksum. */
 export const blockTable = defineTable<{
   /** It is absent from before the block is written until the write is durable. */
   readonly checksum?: string;

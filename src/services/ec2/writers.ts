@@ -1,4 +1,4 @@
-/** Lets the ledger and the volume host apply one default share to an account: docs/decisions/ledger.md. */
+/** Lets the ledger and the volume host apply one default share to an account: docs/internals/decisions/ledger.md. */
 import { statSync } from 'node:fs';
 import { repeatSerially } from '../../core/repeat.ts';
 import type { Platform } from '../../platform/service/platform.ts';

@@ -1,5 +1,5 @@
 /**
- * The token that GetParametersForImport returns with the public key (docs/formats/import-token.md). It holds no secret:
+ * The token that GetParametersForImport returns with the public key (docs/internals/formats/import-token.md). It holds no secret:
  * it identifies the import key, the wrapping and the expiry. Its MAC also covers the name of the KMS key, which is not
  * part of the token.
  *

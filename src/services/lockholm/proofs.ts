@@ -1,4 +1,4 @@
-/** The proofs that a tenant needs to verify its log: docs/decisions/tenant-proofs.md. */
+/** The proofs that a tenant needs to verify its log: docs/internals/decisions/tenant-proofs.md. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ServiceError, validationError } from '../../core/errors.ts';
 import { TlogError } from '../../core/tlog/merkle.ts';

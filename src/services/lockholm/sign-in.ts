@@ -1,4 +1,4 @@
-/** Signing in to the console by a link: docs/decisions/console.md. */
+/** Signing in to the console by a link: docs/internals/decisions/console.md. */
 import { ServiceError } from '../../core/errors.ts';
 import { CONSOLE_TOKEN } from '../../platform/auth/sigv4/console-keys.ts';
 import type { Resolver } from '../../platform/service/operation.ts';

@@ -1,4 +1,4 @@
-/** Converts between the proxy's ciphertexts and those of a KMS key: docs/formats/xks-ciphertext.md. */
+/** Converts between the proxy's ciphertexts and those of a KMS key: docs/internals/formats/xks-ciphertext.md. */
 
 import { createHash } from 'node:crypto';
 import { GCM_TAG_SIZE } from '../../core/gcm.ts';

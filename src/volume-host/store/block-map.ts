@@ -1,4 +1,4 @@
-/** The map from the blocks of an image to slots. It is kept in memory in the format of its file (docs/formats/volume.md). */
+/** The map from the blocks of an image to slots. It is kept in memory in the format of its file (docs/internals/formats/volume.md). */
 import { randomInt } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import { ATOMIC_SIZE, BLOCK_SIZE, MAX_IMAGE_SIZE } from '../layout.ts';

@@ -1,4 +1,4 @@
-/** The encryption of sectors: XTS-AES-256 (IEEE 1619; docs/formats/volume.md). It detects no tampering. */
+/** The encryption of sectors: XTS-AES-256 (IEEE 1619; docs/internals/formats/volume.md). It detects no tampering. */
 import {
   createCipheriv,
   createDecipheriv,

@@ -1,4 +1,4 @@
-/** The folder of all images under one data key, and the order in which changes reach it (docs/formats/volume.md). */
+/** The folder of all images under one data key, and the order in which changes reach it (docs/internals/formats/volume.md). */
 import { basename, dirname, join } from 'node:path';
 import { coalesceRuns } from '../../platform/database/coalesce-runs.ts';
 import { VolumeError } from '../errors.ts';

@@ -1,5 +1,5 @@
 /**
- * Counts the blocks that each account has written, and stops it at its default share of the disk (docs/decisions/ledger.md).
+ * Counts the blocks that each account has written, and stops it at its default share of the disk (docs/internals/decisions/ledger.md).
  *
  * The host must do this itself, because one NBD request can fill a disk. Images share blocks, even across accounts, so
  * a slot is charged to the account that filled it, until it is free. Each pool has a file with the writer of each slot.

@@ -1,5 +1,5 @@
 /**
- * Reads a copy of the data folder using only the formats in docs/formats/, without a server or a password. It can
+ * Reads a copy of the data folder using only the formats in docs/internals/formats/, without a server or a password. It can
  * decrypt only what the seal in the folder protects.
  */
 

@@ -1,4 +1,4 @@
-/** A tenant's check of its log: docs/decisions/tenant-proofs.md. */
+/** A tenant's check of its log: docs/internals/decisions/tenant-proofs.md. */
 import { isObject } from '../../../core/json.ts';
 import { type Checkpoint, openCheckpoint } from '../../../core/tlog/checkpoint.ts';
 import { TlogError, verifyConsistency, verifyInclusion } from '../../../core/tlog/merkle.ts';

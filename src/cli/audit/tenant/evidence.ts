@@ -1,4 +1,4 @@
-/** The records from which a tenant verifies its log, and the file that keeps them: docs/formats/evidence.md. */
+/** The records from which a tenant verifies its log, and the file that keeps them: docs/internals/formats/evidence.md. */
 import { createReadStream } from 'node:fs';
 import Type, { type Static, type TSchema } from 'typebox';
 import { isObject } from '../../../core/json.ts';

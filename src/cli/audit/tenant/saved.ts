@@ -1,4 +1,4 @@
-/** The state that a tenant keeps from its last successful check: docs/formats/evidence.md, "Saved state". */
+/** The state that a tenant keeps from its last successful check: docs/internals/formats/evidence.md, "Saved state". */
 import { resolve } from 'node:path';
 import Type, { type Static } from 'typebox';
 import { schemaProblems } from '../../../core/schema.ts';

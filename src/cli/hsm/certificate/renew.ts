@@ -15,7 +15,7 @@ interface Options extends LoginOptions {
   readonly createCa?: string;
 }
 
-/** docs/decisions/cluster-key.md says who proves what. */
+/** docs/internals/decisions/cluster-key.md says who proves what. */
 export function registerRenew(certificate: Command): void {
   const command = certificate
     .command('renew')

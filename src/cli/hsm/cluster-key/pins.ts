@@ -1,5 +1,5 @@
 /**
- * The cluster keys that this user has pinned (docs/decisions/cluster-key.md). An impostor chooses its cluster id, and
+ * The cluster keys that this user has pinned (docs/internals/decisions/cluster-key.md). An impostor chooses its cluster id, and
  * may have the first key of another family, so a pin is looked up by id, by family and by address.
  */
 import { readdir, readFile } from 'node:fs/promises';

@@ -1,5 +1,5 @@
 /**
- * The calls of one run, with what was kept of their answers (docs/formats/aws-recording.md). A report is a function of
+ * The calls of one run, with what was kept of their answers (docs/internals/formats/aws-recording.md). A report is a function of
  * a recording, so a saved one gives the same report without credentials.
  */
 import { isObject } from '../../../core/json.ts';

@@ -1,5 +1,5 @@
 /**
- * A sorted map in pages that never change: docs/formats/snapshots.md.
+ * A sorted map in pages that never change: docs/internals/formats/snapshots.md.
  *
  * The pages form a B-tree, in which a page names each child by its hash. So the id of the top page authenticates every
  * value, and also shows that a key is absent. A change writes new pages for the path to each changed key, and shares

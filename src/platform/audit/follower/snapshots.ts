@@ -1,6 +1,6 @@
 /**
  * Stores what was derived from the journal up to some index, so that a start reads only later entries and retention can
- * remove the earlier ones: docs/formats/snapshots.md.
+ * remove the earlier ones: docs/internals/formats/snapshots.md.
  *
  * One row, the root, has a MAC and names the top of a tree of pages. Replacing it changes all values at once. A save
  * has four steps, and can be killed after any of them:

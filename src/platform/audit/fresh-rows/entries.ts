@@ -1,4 +1,4 @@
-/** The journal entries that say which state of a row is current: docs/formats/fresh-rows.md. */
+/** The journal entries that say which state of a row is current: docs/internals/formats/fresh-rows.md. */
 import { hash } from 'node:crypto';
 import { assertDefined } from '../../../core/ids.ts';
 import type { JsonObject } from '../../../core/json.ts';

@@ -1,4 +1,4 @@
-/** Refuses a deciding row that is not in the state that the journal gives it: docs/decisions/fresh-rows.md. */
+/** Refuses a deciding row that is not in the state that the journal gives it: docs/internals/decisions/fresh-rows.md. */
 import { assertDefined } from '../../../core/ids.ts';
 import type { JsonObject } from '../../../core/json.ts';
 import {

@@ -1,4 +1,4 @@
-/** Stores the states of rows, so that a start reads only the journal's end: docs/formats/fresh-rows.md. */
+/** Stores the states of rows, so that a start reads only the journal's end: docs/internals/formats/fresh-rows.md. */
 import { yieldIfDue } from '../../../core/time-slice.ts';
 import type { Store } from '../../database/contract.ts';
 import type { RowAuthenticator } from '../../database/rows-contract.ts';

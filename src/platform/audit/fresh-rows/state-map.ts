@@ -1,4 +1,4 @@
-/** The current state of every deciding row, in memory: docs/formats/fresh-rows.md. */
+/** The current state of every deciding row, in memory: docs/internals/formats/fresh-rows.md. */
 import { createHash } from 'node:crypto';
 import { assertDefined } from '../../../core/ids.ts';
 import type { Row, RowRef } from '../../database/contract.ts';

@@ -1,5 +1,5 @@
 /**
- * The MAC of a batch: docs/formats/journal-blocks.md, "Batches". An engine derives a key for each writer, so the front
+ * The MAC of a batch: docs/internals/formats/journal-blocks.md, "Batches". An engine derives a key for each writer, so the front
  * computes these MACs itself, and no call waits a second time for an engine. The key authenticates nothing else.
  */
 import { createHmac, hash, type KeyObject, timingSafeEqual } from 'node:crypto';

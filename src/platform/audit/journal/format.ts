@@ -1,4 +1,4 @@
-/** Batches, blocks and the head, and what their MACs cover: docs/formats/journal-blocks.md. */
+/** Batches, blocks and the head, and what their MACs cover: docs/internals/formats/journal-blocks.md. */
 import { hash } from 'node:crypto';
 import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
 import { assertDefined } from '../../../core/ids.ts';

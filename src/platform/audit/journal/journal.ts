@@ -1,5 +1,5 @@
 /**
- * The journal: docs/formats/journal-blocks.md. One protocol runs over either store, and a single server is a cluster
+ * The journal: docs/internals/formats/journal-blocks.md. One protocol runs over either store, and a single server is a cluster
  * of one.
  *
  * An event is durable once its batch is, but has no index yet. Numbering takes the waiting batches, drops those that

@@ -1,4 +1,4 @@
-/** Gives indexes to the batches that wait in the store: docs/formats/journal-blocks.md, "Numbering". */
+/** Gives indexes to the batches that wait in the store: docs/internals/formats/journal-blocks.md, "Numbering". */
 import { verifyBatches } from './batch-mac.ts';
 import { type DecodedBatch, decodeBatch, type Head, type LogRecord } from './format.ts';
 import { extendLog, type LogParts, type StoredHead } from './head.ts';

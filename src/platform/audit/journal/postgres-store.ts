@@ -1,4 +1,4 @@
-/** The journal's store in PostgreSQL, which all nodes of a database share: docs/formats/journal-postgres.md. */
+/** The journal's store in PostgreSQL, which all nodes of a database share: docs/internals/formats/journal-postgres.md. */
 import { MIB } from '../../../core/lru-cache.ts';
 import type { LogBatch, RowRef } from '../../database/contract.ts';
 import { prepare, type Queryable } from '../../database/postgres/database.ts';

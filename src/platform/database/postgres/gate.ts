@@ -1,5 +1,5 @@
 /**
- * The gate keeps all nodes away from a database that may have lost commits: docs/formats/store-postgres.md, "The gate".
+ * The gate keeps all nodes away from a database that may have lost commits: docs/internals/formats/store-postgres.md, "The gate".
  *
  * After a failover, a node that has seen none of the lost commits would write on, and the lost ones could then never be
  * put back. So the head records the start of the database's server, and every statement fails while that differs. A

@@ -1,4 +1,4 @@
-/** A store in PostgreSQL, for several nodes. Format: docs/formats/store-postgres.md. */
+/** A store in PostgreSQL, for several nodes. Format: docs/internals/formats/store-postgres.md. */
 import { randomUUID } from 'node:crypto';
 import { EventLoopBatch } from '../../../core/event-loop-batch.ts';
 import { checkChange, checkId, checkLimit, checkPosition, checkPrefix, checkTable } from '../check.ts';

@@ -1,7 +1,7 @@
 /**
  * Makes deleted bytes unrecoverable from the store's files. secure_delete alone does not: when SQLite moves a
  * cell to another page, the old place keeps a copy until it is used again. A vacuum rewrites every page, and
- * the truncating checkpoint takes the old ones out of the log (docs/decisions/erasing-by-vacuum.md).
+ * the truncating checkpoint takes the old ones out of the log (docs/internals/decisions/erasing-by-vacuum.md).
  *
  * That takes time in proportion to the store, so it runs on a thread and a connection of its own, while the store's
  * worker keeps answering reads.

@@ -1,4 +1,4 @@
-/** A store in one SQLite file, for one server. Format: docs/formats/store.md. */
+/** A store in one SQLite file, for one server. Format: docs/internals/formats/store.md. */
 
 import { Worker } from 'node:worker_threads';
 import { programFile } from '../../../core/program-file.ts';

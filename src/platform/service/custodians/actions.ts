@@ -1,4 +1,4 @@
-/** The records of approved actions: docs/formats/approvals.md. A record also marks its request as spent. */
+/** The records of approved actions: docs/internals/formats/approvals.md. A record also marks its request as spent. */
 
 import { DAY_MS } from '../../../core/clock.ts';
 import type { AccountId } from '../../../core/ids.ts';

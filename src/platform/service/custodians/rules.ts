@@ -1,4 +1,4 @@
-/** The rules of a server's custodians: docs/formats/approvals.md. */
+/** The rules of a server's custodians: docs/internals/formats/approvals.md. */
 
 import type { JsonObject } from '../../../core/json.ts';
 import type { Witness } from '../../audit/log-tree.ts';

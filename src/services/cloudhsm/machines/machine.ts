@@ -1,4 +1,4 @@
-/** The machines that tenants have added for their HSMs: docs/decisions/tenant-machines.md. */
+/** The machines that tenants have added for their HSMs: docs/internals/decisions/tenant-machines.md. */
 
 import { hash } from 'node:crypto';
 import { isIP, SocketAddress } from 'node:net';

@@ -1,5 +1,5 @@
 /**
- * The identity of a stored object, used as associated data when it is sealed (docs/formats/stored-object.md,
+ * The identity of a stored object, used as associated data when it is sealed (docs/internals/formats/stored-object.md,
  * "Binding").
  */
 

@@ -1,4 +1,4 @@
-/** Key derivation (core/kdf.ts) for stored objects. Labels and contexts: docs/formats/stored-object.md. */
+/** Key derivation (core/kdf.ts) for stored objects. Labels and contexts: docs/internals/formats/stored-object.md. */
 import { DERIVED_SIZE, deriveBlocks, type KdfLabel } from '../../../core/kdf.ts';
 
 export const KEY_SIZE = DERIVED_SIZE;

@@ -1,4 +1,4 @@
-/** The layout of an object file: header, chunks, sealed manifest (docs/formats/stored-object.md, "File"). */
+/** The layout of an object file: header, chunks, sealed manifest (docs/internals/formats/stored-object.md, "File"). */
 import { TAG_SIZE } from './gcm.ts';
 
 const MAGIC = Buffer.from('LKOB', 'ascii');

@@ -1,6 +1,6 @@
 /**
  * The manifest: the size and digests of an object, which are known only after its last byte. It is sealed canonical
- * JSON (docs/formats/stored-object.md, "Manifest").
+ * JSON (docs/internals/formats/stored-object.md, "Manifest").
  */
 import { canonicalJson } from '../../../core/canonical-json.ts';
 

@@ -1,5 +1,5 @@
 /**
- * The parts of an object from a multipart upload: canonical JSON (docs/formats/stored-object.md, "Objects of parts").
+ * The parts of an object from a multipart upload: canonical JSON (docs/internals/formats/stored-object.md, "Objects of parts").
  */
 import { canonicalJson } from '../../../core/canonical-json.ts';
 import type { ObjectBinding } from './binding.ts';

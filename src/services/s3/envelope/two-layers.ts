@@ -1,6 +1,6 @@
 /**
  * The second layer of DSSE-KMS: a sealed object whose content is a sealed object, each under a key of its own
- * (docs/formats/stored-object.md, "Two layers").
+ * (docs/internals/formats/stored-object.md, "Two layers").
  */
 import { Batch } from './batch.ts';
 import type { ObjectBinding } from './binding.ts';

@@ -1,5 +1,5 @@
 /**
- * The keys that an object was under before (docs/formats/stored-object.md, "Earlier keys"). Backups and older versions
+ * The keys that an object was under before (docs/internals/formats/stored-object.md, "Earlier keys"). Backups and older versions
  * still have the content under them, so the custody report counts them.
  */
 

@@ -1,4 +1,4 @@
-/** The rows of buckets and objects (docs/formats/stored-object.md, "Row"). */
+/** The rows of buckets and objects (docs/internals/formats/stored-object.md, "Row"). */
 
 import type { AccountId, Region } from '../../../core/ids.ts';
 import type { Charges, Rows, Stored } from '../../../platform/database/rows-contract.ts';

@@ -1,6 +1,6 @@
 /**
  * URLs with Signature Version 2 (S3 user guide, "Signing and authenticating REST requests"). It signs only some
- * parameters, so a URL is refused if its operation reads any other: docs/decisions/signature-version-2.md.
+ * parameters, so a URL is refused if its operation reads any other: docs/internals/decisions/signature-version-2.md.
  */
 import type { HttpHead } from '../../../core/http-head.ts';
 import type { SignedV2 } from '../../../platform/auth/authenticator.ts';

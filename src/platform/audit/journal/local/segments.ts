@@ -1,5 +1,5 @@
 /**
- * The blocks of the local store, in one append-only file for each segment: docs/formats/journal-local.md, "Segments".
+ * The blocks of the local store, in one append-only file for each segment: docs/internals/formats/journal-local.md, "Segments".
  * A closed segment also has an index, which repeats the description of each block. It is only a cache.
  */
 import { constants } from 'node:fs';

@@ -1,5 +1,5 @@
 /**
- * The spool makes the batches of calls durable until they are numbered: docs/formats/journal-local.md, "Spool".
+ * The spool makes the batches of calls durable until they are numbered: docs/internals/formats/journal-local.md, "Spool".
  *
  * A call waits for one write to one file. The batch also stays in memory, so only a start reads the spool. Two files
  * take turns, and each is overwritten from its beginning once all its batches are numbered. Such a write changes no

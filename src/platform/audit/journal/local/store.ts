@@ -1,5 +1,5 @@
 /**
- * The journal's store in a data folder: docs/formats/journal-local.md.
+ * The journal's store in a data folder: docs/internals/formats/journal-local.md.
  *
  * A batch waits in one of two places. That of a commit is a row of SQLite, written in the commit's transaction. That of
  * any other call is in the spool. Both get their ids from one counter, so numbering can merge them in the order in which

@@ -1,4 +1,4 @@
--- docs/formats/store-postgres.md describes each column and function.
+-- docs/internals/formats/store-postgres.md describes each column and function.
 
 CREATE SCHEMA IF NOT EXISTS lockholm;
 
@@ -197,7 +197,7 @@ BEGIN
   RETURN result;
 END $$;
 
--- The journal: docs/formats/journal-postgres.md describes each column.
+-- The journal: docs/internals/formats/journal-postgres.md describes each column.
 
 -- Rows live for about a second. Truncating the table would take a lock that every call waits for.
 CREATE TABLE lockholm.log_batch (

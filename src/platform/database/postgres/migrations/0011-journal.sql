@@ -56,7 +56,7 @@ BEGIN
   END IF;
 END $$;
 
--- The gate: docs/formats/store-postgres.md, "The gate".
+-- The gate: docs/internals/formats/store-postgres.md, "The gate".
 DO $$ BEGIN
   IF EXISTS (SELECT FROM lockholm.head WHERE lost <> '{}' OR unrecorded <> '{}') THEN
     RAISE 'it has lost commits: settle that with the earlier release first';

@@ -1,4 +1,4 @@
--- The sums of what rows charge: docs/formats/store.md. The next start fills it.
+-- The sums of what rows charge: docs/internals/formats/store.md. The next start fills it.
 -- Pages keep free space, so that the frequent updates of an entry need no new entry in the index.
 CREATE TABLE lockholm.ledger (
   account           text COLLATE "C" NOT NULL,

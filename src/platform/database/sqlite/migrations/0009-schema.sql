@@ -1,4 +1,4 @@
--- docs/formats/store.md describes each column.
+-- docs/internals/formats/store.md describes each column.
 
 CREATE TABLE row (
   tbl     TEXT    NOT NULL,

@@ -1,4 +1,4 @@
--- The sums of what rows charge: docs/formats/store.md. The next start fills it, and writes the table ledger-count.
+-- The sums of what rows charge: docs/internals/formats/store.md. The next start fills it, and writes the table ledger-count.
 CREATE TABLE ledger (
   account           TEXT NOT NULL,
   bucket            TEXT NOT NULL,

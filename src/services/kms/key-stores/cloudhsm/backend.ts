@@ -1,5 +1,5 @@
 /**
- * KMS keys with their material in the HSMs of a cluster (docs/formats/ciphertext.md, scheme 2). Each use is one call
+ * KMS keys with their material in the HSMs of a cluster (docs/internals/formats/ciphertext.md, scheme 2). Each use is one call
  * to one HSM, which derives a key for each message itself.
  */
 import { timingSafeEqual } from 'node:crypto';

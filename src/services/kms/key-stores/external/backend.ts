@@ -1,5 +1,5 @@
 /**
- * KMS keys in external key stores (docs/formats/ciphertext.md, scheme 3). The engine encrypts first, and the proxy
+ * KMS keys in external key stores (docs/internals/formats/ciphertext.md, scheme 3). The engine encrypts first, and the proxy
  * encrypts the result, so neither can decrypt alone.
  */
 

@@ -1,4 +1,4 @@
-/** Ciphertexts of keys in external key stores (docs/formats/ciphertext.md, scheme 3). */
+/** Ciphertexts of keys in external key stores (docs/internals/formats/ciphertext.md, scheme 3). */
 import { hash } from 'node:crypto';
 import { GCM_TAG_SIZE } from '../../../../core/gcm.ts';
 import { HEADER_SIZE, NAME_SIZE } from '../../../../engine/protocol/ciphertext.ts';

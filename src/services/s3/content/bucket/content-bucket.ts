@@ -1,4 +1,4 @@
-/** Sealed objects in the bucket of another S3 store (docs/formats/content-bucket.md). */
+/** Sealed objects in the bucket of another S3 store (docs/internals/formats/content-bucket.md). */
 import { PassThrough } from 'node:stream';
 import { BucketClient } from '../../../../platform/bucket/client.ts';
 import { BucketError } from '../../../../platform/bucket/errors.ts';

@@ -1,4 +1,4 @@
-/** The object that says which server owns a prefix (docs/formats/content-bucket.md, "Marker"). */
+/** The object that says which server owns a prefix (docs/internals/formats/content-bucket.md, "Marker"). */
 import { randomUUID } from 'node:crypto';
 import { canonicalJson } from '../../../../core/canonical-json.ts';
 import type { BucketClient } from '../../../../platform/bucket/client.ts';

@@ -1,4 +1,4 @@
-/** Multipart uploads that are neither completed nor aborted (docs/formats/stored-object.md, "Row"). */
+/** Multipart uploads that are neither completed nor aborted (docs/internals/formats/stored-object.md, "Row"). */
 
 import { takeRandom } from '../../../../core/random-pool.ts';
 import { retryConflicts } from '../../../../platform/database/conflict.ts';

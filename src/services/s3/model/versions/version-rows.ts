@@ -1,5 +1,5 @@
 /**
- * Rows of table `object-version` (docs/formats/stored-object.md, "Versions"). The versions of a key sort newest first.
+ * Rows of table `object-version` (docs/internals/formats/stored-object.md, "Versions"). The versions of a key sort newest first.
  * The version `null` has a fixed place before them, so that it is found without an index.
  */
 
