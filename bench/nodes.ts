@@ -102,7 +102,7 @@ for (const count of counts) {
     const [journal] = await sql<{ bytes: number }>(url, JOURNAL_BYTES);
     console.log(
       `${operation} on ${count} node(s): ${shared.toFixed(0)} µs of CPU for each call, ${(shared / sqlite).toFixed(2)} times ` +
-        `SQLite's ${sqlite.toFixed(0)} µs; so far ${journal?.bytes.toFixed(0)} bytes of journal for each entry`,
+        `SQLite's ${sqlite.toFixed(0)} µs; so far ${journal?.bytes.toFixed(0)} bytes of audit log for each entry`,
     );
   }
 }

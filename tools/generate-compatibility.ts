@@ -145,7 +145,7 @@ The supported origins are \`AWS_KMS\`, \`EXTERNAL\` and \`AWS_CLOUDHSM\`.
   protect it from the loss of the server. [Backups](../operate/backup.md) do.
 - A replica is usable as soon as \`ReplicateKey\` returns, although the response says \`Creating\` as on AWS.
   \`UpdatePrimaryRegion\` is complete when it returns, so no key is ever \`Updating\`.
-- \`ReplicateKey\` and the rotation of a primary key each write one journal event, which names the related keys as
+- \`ReplicateKey\` and the rotation of a primary key each write one audit log event, which names the related keys as
   resources. AWS also writes events of its own in the other Regions.
 
 ### Imported key material
@@ -311,7 +311,7 @@ function cloudTrailSection(): string {
 \`LookupEvents\` reads [the account's log](../use/log.md). \`DescribeTrails\` and \`ListTrails\` return empty lists, because
 trails cannot be created. There are no Insights events.
 
-- Events are available at once, and for the journal's retention period instead of 90 days.
+- Events are available at once, and for the audit log's retention period instead of 90 days.
 - They are in the order in which calls finished. A page can be empty and still have a \`NextToken\`.
 - An account may run eight lookups at a time. AWS allows two per second.
 `;

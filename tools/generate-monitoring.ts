@@ -19,7 +19,7 @@ const alerts: readonly (ProblemText & { readonly kind: string; readonly expr: st
     minutes: 1,
     summary: 'Prometheus cannot reach the server.',
     advice:
-      'If the server has stopped, the last line of its log gives the reason. If it runs, check `admin-listen`, ' +
+      'If the server has stopped, the last line of its output gives the reason. If it runs, check `admin-listen`, ' +
       'the network, and that the scrape job is named `lockholm`.',
   },
   {
@@ -29,7 +29,7 @@ const alerts: readonly (ProblemText & { readonly kind: string; readonly expr: st
     minutes: 0,
     summary: 'A process restarted at least three times in 15 minutes.',
     advice:
-      'Look for `child-restart` in the log. `SIGKILL` there means that the process hung or ran out of memory.',
+      'Look for `child-restart` in the server’s output. `SIGKILL` there means that the process hung or ran out of memory.',
   },
   {
     kind: 'ServerErrors',
@@ -38,7 +38,7 @@ const alerts: readonly (ProblemText & { readonly kind: string; readonly expr: st
     minutes: 5,
     summary: 'More than 1% of calls fail through a fault of the server.',
     advice:
-      'The dashboard shows their operations and error codes, and the log has the cause of each. ' +
+      'The dashboard shows their operations and error codes, and the server’s output has the cause of each. ' +
       'If engine queues are long, the server is overloaded.',
   },
   ...allProblems.map((problem) => ({

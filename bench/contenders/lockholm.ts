@@ -22,7 +22,7 @@ export const credentialsIn = (folder: string): Credentials => {
 
 export const lockholm: Contender = {
   name: 'lockholm',
-  about: 'signatures verified, keys in a sandboxed process, journal synced before each answer',
+  about: 'signatures verified, keys in a sandboxed process, audit log synced before each answer',
   install: async () => undefined,
   command: (port, folder, checkout) => ({
     program: process.execPath,

@@ -55,7 +55,7 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
       minutes: 60,
       summary: 'The backup of a volume or snapshot is more than an hour overdue.',
       advice:
-        'Look for `not captured` in the log, and check that the repository is fast enough for the blocks that change. ' +
+        'Look for `not captured` in the server’s output, and check that the repository is fast enough for the blocks that change. ' +
         'The server retries at each `backup-volume-interval`.',
       detect({ path, suspension, clock, continuous, live, handOver }, state) {
         if (path === null || suspension.isDrill() || handOver.isPaused) return undefined;

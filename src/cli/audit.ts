@@ -11,8 +11,8 @@ import { registerWho } from './audit/who.ts';
 export function registerAudit(program: Command): void {
   const audit = program
     .command('audit')
-    .summary('read and verify the log')
-    .description('read the journal from the data folder, or your own account’s log with --profile');
+    .summary('read and verify the audit log')
+    .description('read the audit log from the data folder, or your own account’s log with --profile');
   registerTail(audit);
   registerShow(audit);
   registerWho(audit);

@@ -39,7 +39,8 @@ export async function callUnchecked<Output>(
     throw error instanceof Failure ? error : unreachable(data, error as NodeJS.ErrnoException);
   });
   if (status === 200) return JSON.parse(body) as Output;
-  const { code, message = `The server answered ${status} to ${operation}: see its log.` } = refusalOf(body);
+  const { code, message = `The server answered ${status} to ${operation}: see its output.` } =
+    refusalOf(body);
   throw new OperatorFailure(message, code, code === HELD ? JSON.parse(body).hold : undefined);
 }
 
@@ -171,8 +172,8 @@ const notRunning = (data: string): Failure =>
 const silent = (ms: number): Failure =>
   new Failure(
     `The server has not responded for ${ms / 1000} seconds. Is it suspended (Ctrl-Z), or the machine overloaded? A part of ` +
-      'it that hangs is started again within seconds: try again, and look at its log. Whether the command took effect is ' +
-      'in its journal: lockholm audit tail',
+      'it that hangs is started again within seconds: try again, and look at its output. Whether the command took effect is ' +
+      'in its audit log: lockholm audit tail',
   );
 
 function unreachable(data: string, error: NodeJS.ErrnoException): Failure {

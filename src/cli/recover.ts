@@ -23,7 +23,7 @@ export function registerRecover(program: Command, settings: BackupSettings): voi
     .option('--rows <digest>', 'the refused rows to accept, as lockholm admin rows check names them')
     .option('--keep', 'keep the database as it is, and accept that later changes are lost')
     .option('--claim-bucket', 'become the owner of a disputed bucket, because no other copy will run again')
-    .option('--new-log', 'accept the journal as it is, although the server finds nothing wrong with it');
+    .option('--new-log', 'accept the audit log as it is, although the server finds nothing wrong with it');
   withRequestOptions(command)
     .option('--data <folder>', 'data folder of the server (LOCKHOLM_DATA; default: ./data)')
     .option('--json', 'print JSON');

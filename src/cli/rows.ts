@@ -14,7 +14,7 @@ const RESTART = 'Restart the server, or every node.';
 export function registerRows(program: Command): void {
   const rows = program.command('rows').description('find rows that were put back or removed in the database');
   addServerOptions(
-    rows.command('check').description('compare the database with the journal, and list the refused rows'),
+    rows.command('check').description('compare the database with the audit log, and list the refused rows'),
   ).action(check);
 }
 
@@ -30,7 +30,7 @@ async function check({ data, json }: Options): Promise<void> {
   if (Count > 0 || Incomplete)
     throw new Failure(
       [
-        `Rows that contradict the journal: ${Count}.`,
+        `Rows that contradict the audit log: ${Count}.`,
         ...(Incomplete
           ? [
               'The record of their states is incomplete or was replaced, so other rows may be old or missing too.',
@@ -43,6 +43,6 @@ async function check({ data, json }: Options): Promise<void> {
     );
   if (Held) throw new Failure(`No row is refused now, but some were at the start. ${RESTART}`);
   if (json) return;
-  print('Every row that decides access agrees with the journal.');
+  print('Every row that decides access agrees with the audit log.');
   print('Last uses and counts were not compared. If lockholm status names them, restart the server.');
 }

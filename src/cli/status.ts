@@ -86,7 +86,7 @@ const factsOf = (status: Status): readonly StatusLine[] => [
   ['seal', sealText(status), ...sealAdvice(status.SealState)],
   ['engines', ...status.Engines.map((e) => `${e.Lane}: session ${e.Session}, ${e.Restarts} restarts`)],
   ['domain keys', ...domainText(status)],
-  ['journal', ...journalText(status)],
+  ['audit log', ...journalText(status)],
   [
     'checkpoint',
     ...(status.Checkpoint ? checkpointLines(status.Checkpoint, status.Journal.Entries) : ['none']),
@@ -173,7 +173,7 @@ function journalText({
 
 function jobsText({ Jobs }: Status): readonly string[] {
   const failing = Jobs.Failing
-    ? `; FAILING and retried: ${Jobs.Failing.join(', ')} (see job-failed in the log)`
+    ? `; FAILING and retried: ${Jobs.Failing.join(', ')} (see job-failed in the server’s output)`
     : '';
   const running = `${Jobs.Running} running${failing}`;
   const delay = `object locks from before the server was off end ${Jobs.LockDelayHours} hours late, unless you run lockholm admin clock acknowledge`;

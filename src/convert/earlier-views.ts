@@ -74,12 +74,12 @@ export async function convertViews(parts: SnapshotConversion): Promise<void> {
     if (++rows % SAVED_AT_ONCE !== 0) continue;
     base = await snapshots.save(base, { index: 0, converted: [after, read] }, fold.toEdit());
     fold = new Fold([], 0);
-    log.info('the rows that were derived from the journal are being converted', { rows });
+    log.info('the rows that were derived from the audit log are being converted', { rows });
   }
   // A database writer could have shown the check other rows than this start, or an earlier one, has converted.
   if (read !== checked) position = undefined;
   if (position === undefined)
-    log.warn('derived rows of the earlier release are forged or missing, so the whole journal is read');
+    log.warn('derived rows of the earlier release are forged or missing, so the whole audit log is read');
   const { index = 0, leaf, since, open = [] } = position ?? {};
   if (since !== undefined) fold.put(trackingStart, '', '', since);
   const sessions = openSessions(journal.name);

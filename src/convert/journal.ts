@@ -65,7 +65,7 @@ export async function checkEarlierJournal(
   if (last === undefined || !isEarlier(data)) return;
   using rows = openUnverifiedRows(storePath(data), true);
   const leaves = await openTree(rows);
-  for await (const entry of readWithProgress(folder, 'the journal is being checked', log))
+  for await (const entry of readWithProgress(folder, 'the audit log is being checked', log))
     if (leaves !== undefined) await checkLeaf(leaves, entry, last.first, folder);
 }
 
@@ -86,7 +86,7 @@ export async function convertJournal(parts: JournalConversion): Promise<void> {
   else if (head.imported === undefined)
     throw new JournalError(
       'corrupt',
-      `${folder} has the files of two journals. To continue the earlier one, move all other files away: head, spool-*, *.blocks ` +
+      `${folder} has the files of two audit logs. To continue the earlier one, move all other files away: head, spool-*, *.blocks ` +
         'and *.index. To continue the later one, move kept.json, *.log, *.bodies, *.idx and *.accounts away. Nothing was changed.',
     );
   if (outbox.size > 0) await database?.dropBatches([...outbox.keys()]);
@@ -105,7 +105,7 @@ async function importSegments(parts: JournalConversion, outbox: readonly LogReco
     const missing = new Map(outbox.map((event) => [event.id, event]));
     const lost: number[] = [];
     let [next, count] = [first, 0];
-    for await (const entry of readWithProgress(folder, 'the journal is being converted', log)) {
+    for await (const entry of readWithProgress(folder, 'the audit log is being converted', log)) {
       // The files have no MACs, so without this a forged entry would get one.
       const isReplaced =
         leaves !== undefined && (await checkLeaf(leaves, entry, segments.at(-1) ?? first, folder));
@@ -114,7 +114,8 @@ async function importSegments(parts: JournalConversion, outbox: readonly LogReco
       next += 1;
       yield entry;
     }
-    if (count > 0) log.warn('entries of the journal were replaced, or have no body', { count, first: lost });
+    if (count > 0)
+      log.warn('entries of the audit log were replaced, or have no body', { count, first: lost });
     for (const event of missing.values()) yield { ...event, index: next++ };
   }
   const imported = (size: number) => parts.keepHeaders(headers, size);

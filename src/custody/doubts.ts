@@ -28,7 +28,8 @@ export function doubtOf(
     return {
       party: ANYBODY,
       because: 'may have a copy of the key, which has been outside this server',
-      settle: 'Have the operator declare who holds the only other copy (the fact sole), or use a new key.',
+      settle:
+        'Have the operator declare who holds the only other copy ("sole" in the setting facts), or use a new key.',
     };
   const kept = exposuresToFormerParties((name) => world.each(name)).filter(({ party }) =>
     parties.includes(party),

@@ -162,7 +162,7 @@ export function basisText(basis: Basis): string {
     case 'enforced':
       return `enforced by ${basis.by} on ${basis.on}`;
     case 'recorded':
-      return `recorded in the ${basis.in}${basis.entry ? `, entry ${basis.entry}` : ''}`;
+      return `recorded in the ${basis.in === 'journal' ? 'audit log' : basis.in}${basis.entry ? `, entry ${basis.entry}` : ''}`;
     case 'declared':
       return `declared by ${basis.by}, ${basis.at}`;
     case 'vendor':

@@ -127,7 +127,7 @@ function factWords(fact: Fact): string {
     case 'root':
       return `${who} is root on ${fact.host}`;
     case 'provider':
-      return `${who} provides the machine ${fact.host}`;
+      return `${who} is the hosting company of the machine named ${fact.host}`;
     case 'account':
       return `${who} can act as the user ${fact.user}`;
     case 'net':

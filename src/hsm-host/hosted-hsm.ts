@@ -243,7 +243,7 @@ export class HostedHsm {
   }
 
   reportProblem(error: unknown): void {
-    this.#setProblem(error instanceof HsmError ? error.message : 'The host failed; see its log.');
+    this.#setProblem(error instanceof HsmError ? error.message : 'The host failed; see its output.');
   }
 
   /** The HSM erases itself after tampering only if another copy of its keys exists. */
@@ -371,7 +371,7 @@ export class HostedHsm {
     this.#described = undefined;
     this.#parts.changed(this);
     if (this.#stopped) return;
-    if (code === FATAL_EXIT) this.#setProblem('The HSM refused to start; see its log.');
+    if (code === FATAL_EXIT) this.#setProblem('The HSM refused to start; see its output.');
     const waitMs = this.#backoff.next(livedMs);
     this.#parts.log('hsm-restart', { hsm: this.id, end: code ?? 'killed', waitMs });
     this.#restartAfter(waitMs);

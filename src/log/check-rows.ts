@@ -78,7 +78,7 @@ export function followJournal(
 
 /** Compares all rows in the background, now and daily. The leader also stores snapshots. */
 export function watchRows({ log, closing, freshRows, leader }: CheckedFront): void {
-  const report = (error: Error) => log.warn('rows could not be compared with the journal', { error });
+  const report = (error: Error) => log.warn('rows could not be compared with the audit log', { error });
   const stopping = new AbortController();
   const { signal } = stopping;
   let compared = Number.NEGATIVE_INFINITY;
@@ -116,4 +116,4 @@ export async function saveRowStates({ log, freshRows, postgres }: CheckedFront) 
 }
 
 const notSaved = (log: StartContext['log']) => (error: unknown) =>
-  log.warn('the states of rows were not stored, so the next start reads more of the journal', { error });
+  log.warn('the states of rows were not stored, so the next start reads more of the audit log', { error });

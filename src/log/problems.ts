@@ -33,18 +33,18 @@ export const logProblems: Problems<WatchedLog, LogState> = {
     StartedOnRefusedRows: {
       level: 'unready',
       minutes: 0,
-      summary: 'The server started on rows that contradict the journal, so it serves only its operator.',
+      summary: 'The server started on rows that contradict the audit log, so it serves only its operator.',
       advice: 'Follow `lockholm recover`, then restart the server.',
       detect: ({ freshRows }) =>
-        freshRows.mode === 'held' ? 'rows of the database contradict the journal' : undefined,
+        freshRows.mode === 'held' ? 'rows of the database contradict the audit log' : undefined,
     },
     JournalTruncated: {
       level: 'critical',
       minutes: 0,
-      summary: 'Entries were removed from the end of the journal before this start.',
+      summary: 'Entries were removed from the end of the audit log before this start.',
       advice:
         'If you have the files, stop the server and put them back. Otherwise find out who removed them, ' +
-        'and compare the journal with your shipped copy.',
+        'and compare the audit log with your shipped copy.',
       detect: ({ audit }) => (audit.missingEntries > 0 ? `${audit.missingEntries} entries` : undefined),
     },
     JournalTampered: {
@@ -70,8 +70,8 @@ export const logProblems: Problems<WatchedLog, LogState> = {
       minutes: 5,
       summary: 'No checkpoints of the log are signed, so later changes to it could not be detected.',
       advice:
-        'If `lockholm status` shows a full disk or an outage, fix that. Otherwise run `lockholm audit verify`. If the journal or the database was changed or put back, treat it as an intrusion. ' +
-        'Restore a backup, or accept the journal as it is with `lockholm recover`.',
+        'If `lockholm status` shows a full disk or an outage, fix that. Otherwise run `lockholm audit verify`. If the audit log or the database was changed or put back, treat it as an intrusion. ' +
+        'Restore a backup, or accept the audit log as it is with `lockholm recover`.',
       detect: (_, state) => state?.tree.problem,
     },
     TilesLost: {
@@ -79,7 +79,7 @@ export const logProblems: Problems<WatchedLog, LogState> = {
       minutes: 0,
       summary: 'Hashes of expired entries are damaged or missing, so older checkpoints may no longer verify.',
       advice:
-        'The log names them. Copy them from a restored backup, or begin a new log with `lockholm recover`.',
+        'The server’s output names them. Copy them from a restored backup, or begin a new log with `lockholm recover`.',
       detect: ({ tree }) => (tree.tiles.lost.size > 0 ? `${tree.tiles.lost.size} bundles` : undefined),
     },
     WitnessDisagrees: {

@@ -62,7 +62,7 @@ export const serverProblems = {
       minutes: 10,
       summary: 'The server has not finished starting.',
       advice:
-        'Its log says what it waits for, such as the database. A large init file can also take this long.',
+        'Its output says what it waits for, such as the database. A large init file can also take this long.',
       detect: ({ isStarting }) => (isStarting() ? 'the server is starting' : undefined),
     },
     DatabaseUnavailable: {
@@ -70,7 +70,7 @@ export const serverProblems = {
       minutes: 1,
       summary: 'PostgreSQL does not answer this node, so every call fails.',
       advice:
-        'The log has the cause. Check the database, the network and the password. Do not restart the node: ' +
+        'The server’s output has the cause. Check the database, the network and the password. Do not restart the node: ' +
         'it resumes automatically.',
       detect: ({ catchUp }) => catchUp?.problem,
     },
@@ -85,16 +85,16 @@ export const serverProblems = {
     JournalUnwritable: {
       level: 'unready',
       minutes: 1,
-      summary: 'The journal cannot be written, so every call fails.',
+      summary: 'The audit log cannot be written, so every call fails.',
       advice:
-        'Find the cause in the log. If the disk is full, free some space; the next successful call ends the problem. ' +
+        'Find the cause in the server’s output. If the disk is full, free some space; the next successful call ends the problem. ' +
         'After an I/O error, repair the disk and restart the server.',
       detect: ({ pipeline }) => pipeline.unready,
     },
     DiskFull: {
       level: 'unready',
       minutes: 0,
-      summary: 'The disk under the database or the journal is full.',
+      summary: 'The disk under the database or the audit log is full.',
       advice:
         'Enlarge the disk, or free at least 8 MiB outside the data folder. The server resumes automatically, ' +
         'and nothing that it acknowledged is lost.',
@@ -105,7 +105,7 @@ export const serverProblems = {
       minutes: 1,
       summary: 'An engine does not answer, so keys cannot be used.',
       advice:
-        'The server restarts it automatically. If the problem lasts, look for `child-restart` in the log, ' +
+        'The server restarts it automatically. If the problem lasts, look for `child-restart` in the server’s output, ' +
         'and check whether the machine has run out of memory.',
       detect: ({ watch }) => watch.unready,
     },
@@ -165,7 +165,7 @@ export const serverProblems = {
       summary: 'A disk has less than 10% and less than 50 GiB free.',
       advice:
         'Enlarge the disk before calls fail. `lockholm admin storage usage` shows what each account holds. ' +
-        'The journal grows without limit unless `journal-retention-days` is set. On nodes, raise `store-size` with the disk, and run `lockholm admin reload`.',
+        'The audit log grows without limit unless `journal-retention-days` is set. On nodes, raise `store-size` with the disk, and run `lockholm admin reload`.',
       detect: ({ measureDisks }) =>
         idsWhere(measureDisks(), ({ bytes, total }) => bytes < Math.min(total / 10, LOW_BYTES)),
     },
@@ -211,7 +211,7 @@ export const serverProblems = {
     CallsThrottled: {
       level: 'warning',
       minutes: 5,
-      summary: 'Calls of an account are throttled to save journal space.',
+      summary: 'Calls of an account are throttled to save space in the audit log.',
       advice:
         '`lockholm audit tail --json --event CallsThrottled` shows the callers. Stop the flood, ' +
         'or raise `journal-budget` if the calls are wanted.',
@@ -229,7 +229,8 @@ export const serverProblems = {
       level: 'warning',
       minutes: 15,
       summary: 'A background job, such as a rotation or a deletion, is failing.',
-      advice: 'Look for `job-failed` in the log, and fix the cause. The server retries automatically.',
+      advice:
+        'Look for `job-failed` in the server’s output, and fix the cause. The server retries automatically.',
       detect: ({ jobs }) => listed(jobs.status().failing),
     },
     SettingsNotApproved: {

@@ -174,7 +174,7 @@ export const settingRows: readonly SettingRow[] = [
   }),
   row('journalSegmentSize', {
     takes: '<size>',
-    description: 'size at which a new segment of the journal begins',
+    description: 'size at which a new segment of the audit log begins',
     default: '256MiB',
     parse: size('64KiB', '4GiB'),
     needsApproval: false,
@@ -182,7 +182,8 @@ export const settingRows: readonly SettingRow[] = [
   }),
   row('journalBudget', {
     takes: '<size>',
-    description: 'daily journal space for the refused calls of an account, and for its unsigned ones',
+    description:
+      'daily space in the audit log for the refused calls of an account, and for its unsigned ones',
     default: '1GiB',
     parse: size('1MiB', '65536GiB'),
     reloads: true,
@@ -191,7 +192,7 @@ export const settingRows: readonly SettingRow[] = [
   }),
   row('journalRetentionDays', {
     takes: '<days>',
-    description: 'age at which segments of the journal are removed; 0 keeps them',
+    description: 'age at which segments of the audit log are removed; 0 keeps them',
     default: '0',
     parse: integer(0, 36_500),
     needsApproval: true,

@@ -14,10 +14,10 @@ const told = (cause: Error): string =>
   JSON.parse(String(protocol.errorReply(toServiceError(cause, commonFaults)).body)).message;
 
 test('an operator is told that the disk is full, and what to do', () => {
-  const full = 'The journal cannot be written: no space (ENOSPC). Make room.';
+  const full = 'The audit log cannot be written: no space (ENOSPC). Make room.';
   assert.match(
     told(new JournalError('full', full)),
-    /^The journal cannot be written: no space.*Make room\. Until/,
+    /^The audit log cannot be written: no space.*Make room\. Until/,
   );
   assert.match(told(new StoreError('full', 'no space is left for the store')), /^no space is left/);
 });

@@ -263,7 +263,7 @@ describe('one call through the pipeline', () => {
     assert.equal((await server.call('GetNote', { Name: 'a' })).status, 500);
     const health = await server.send('GET', '/healthz', {});
     assert.equal(health.status, 503);
-    assert.equal(health.body, '{"status":"unready","reason":"the journal cannot be written"}');
+    assert.equal(health.body, '{"status":"unready","reason":"the audit log cannot be written"}');
     server.journal.broken = false;
     assert.equal((await server.call('GetNote', { Name: 'a' })).status, 200);
     assert.equal((await server.send('GET', '/healthz', {})).status, 200);

@@ -221,7 +221,7 @@ test('a journal must have each entry of its tree once, unless retention has remo
   assert.equal((await verify([1, 2], 1)).removed, 1);
   await assert.rejects(verify([0, 2]), /entry 1 is missing/);
   await assert.rejects(verify([0, 1]), /entry 2 is missing/);
-  await assert.rejects(verify([0, 0, 1, 2]), /entry 0 is in the journal twice/);
+  await assert.rejects(verify([0, 0, 1, 2]), /entry 0 is in the audit log twice/);
   await assert.rejects(verify([], 3), /none of the 3 entries/);
   await assert.rejects(verify([0, 1, 2], 0, { body: Buffer.from('a') }), /body of entry 1 does not match/);
   await assert.rejects(verify([0, 1, 2], 0, { envelope: entries[0]?.envelope }), /entry 1 is not the one/);

@@ -11,15 +11,15 @@ test('on a full disk, calls fail, the health check explains why, a start works, 
   const { statuses, before, toldWhileFull, withLittleRoom, diskProblem, ...seen } = outcome;
   assert.match(
     toldWhileFull,
-    /^The journal cannot be written: no space .*Free some disk space\. Until then all commands/,
+    /^The audit log cannot be written: no space .*Free some disk space\. Until then all commands/,
   );
   assert.equal(before, 10);
   assert.deepEqual(Object.keys(statuses), ['500']);
-  assert.match(withLittleRoom.join(' '), /^503 the disk under the (?:database|journal) is full$/);
-  assert.match(diskProblem, /^the disk under the (?:database|journal) is full$/);
+  assert.match(withLittleRoom.join(' '), /^503 the disk under the (?:database|audit log) is full$/);
+  assert.match(diskProblem, /^the disk under the (?:database|audit log) is full$/);
   assert.deepEqual(seen, {
     grown: 0,
-    whileFull: [503, 'the journal cannot be written'],
+    whileFull: [503, 'the audit log cannot be written'],
     onlyUsesKey: true,
     recovers: true,
     worksAgain: true,

@@ -125,7 +125,7 @@ test('the report counts the cost of an HSM in any state until it is deleted', as
     hsms: [{ ...hsm, state: 'ACTIVE' }],
   });
   const [, ahead] = hsmCosts(await clustersNow().hours(place));
-  assert.match(ahead?.what ?? '', /not deleted, locked or not/);
+  assert.match(ahead?.what ?? '', /existing HSMs, including locked ones/);
   assert.match(ahead?.how ?? '', /^1 HSM, /);
 });
 

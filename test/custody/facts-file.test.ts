@@ -76,7 +76,7 @@ test('facts and their bases are printed in the notation of the rules', () => {
       ] as const
     ).map(basisText),
     [
-      'recorded in the journal, entry 7',
+      'recorded in the audit log, entry 7',
       'enforced by engine on host',
       'declared by counsel, 2026-11-01',
       'stated by V: never leaves',

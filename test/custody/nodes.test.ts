@@ -57,7 +57,7 @@ test('the administrator of the database counts although none is declared, and ne
   const { report } = await setUp(t);
   const { subject, notes } = await report();
   assert.deepEqual(reportedCells(subject, ['database-provider']), [both(needs('seal keeper'))]);
-  assert.match(notes, /undo a revocation by putting back the rows and the journal together/);
+  assert.match(notes, /undo a revocation by putting back the rows and the audit log together/);
   const declared = await report([
     declare('party', { party: 'dba', kind: 'database-provider', owner: 'dba' }),
     declare('keeper', { party: 'dba', secret: 'seal' }),

@@ -107,7 +107,7 @@ test('on request the report shows the details behind its verdicts', async () => 
     /law\(staff, EU\), by <b>A<\/b>, 2026-11-24/,
     /^To get a more exact answer, declare$/m,
     /who rents the machine out: .*\. Assumed: .*\.\s+- \{fact: provider, party: NAME, host: /,
-    /Valid at 20.* journal: \d+ entries, head/,
+    /Valid at 20.* audit log: \d+ entries, head/,
   ])
     assert.match(stdout, wanted);
   assert.ok(stdout.split('\n').every((line) => line.length <= 120));

@@ -13,7 +13,7 @@ function watched() {
   const monitor = new DiskSpaceMonitor(
     [
       { folder: 'data', name: 'database' },
-      { folder: 'journal', name: 'journal', refused: () => seen.refused },
+      { folder: 'journal', name: 'audit log', refused: () => seen.refused },
     ],
     {
       onChange: (isFull) => seen.changes.push(isFull),
@@ -53,10 +53,10 @@ test('a full database disk is reported until a reserve can be written', async ()
 test('a journal whose write failed on a full disk is healthy again once a reserve can be written', async () => {
   const { seen, health } = watched();
   seen.refused = true;
-  assert.equal(await health(), 'the disk under the journal is full');
+  assert.equal(await health(), 'the disk under the audit log is full');
   seen.refused = false;
   seen.fits = false;
-  assert.equal(await health(), 'the disk under the journal is full');
+  assert.equal(await health(), 'the disk under the audit log is full');
   seen.fits = true;
   assert.equal(await health(), undefined);
 });
@@ -76,7 +76,7 @@ test('the reserve is really written, and leaves nothing behind', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'lockholm-space-'));
   t.after(() => rmSync(folder, { recursive: true }));
   let refused = true;
-  const monitor = new DiskSpaceMonitor([{ folder, name: 'journal', refused: () => refused }]);
+  const monitor = new DiskSpaceMonitor([{ folder, name: 'audit log', refused: () => refused }]);
   assert.notEqual(monitor.problem, undefined);
   refused = false;
   await monitor.check();

@@ -1,7 +1,7 @@
 /** The words that docs/reference/glossary.md bans are not in comments, documents, test names or printed text. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { projectFiles, read, sourceFiles, stringsOf } from './source.ts';
+import { projectFiles, read, sourceFiles, stringsOf, withoutComments } from './source.ts';
 
 /** Texts about the custody report may use the words for an unnamed actor. */
 const isAboutCustody = (path: string): boolean => /custody|tour|who-can-read-it/.test(path);
@@ -68,6 +68,38 @@ test('printed text has none of the words that the glossary bans', () => {
   const unexpected = found.filter((text) => !exemptMessages.some((part) => text.includes(part)));
   const unusedExemptions = exemptMessages.filter((part) => !found.some((text) => text.includes(part)));
   assert.deepEqual({ unexpected, unusedExemptions }, { unexpected: [], unusedExemptions: [] });
+});
+
+/** Matches the word, but not a path, an option or another identifier that contains it. */
+const journal = /(?<![\w/.-])journal(?:s|l?ed|l?ing)?(?![\w/-]|\.\w)/i;
+
+test('printed text says "audit log", not "journal"', () => {
+  // Custodians sign these sentences, so a change would void the requests that they have approved.
+  const signed = /^.(?:Accept the rows that contradict|End the log, and begin a new one from) the journal/;
+  const found = projectFiles()
+    .filter((path) => /^(?:src|console|tools|bench|examples)\/.*\.(?:tsx?|m?js)$/.test(path))
+    .flatMap((path) =>
+      // The text of a component is not in quotes.
+      (path.endsWith('.tsx') ? withoutComments(read(path)).split('\n') : printedText(path))
+        .filter((text) => journal.test(text.replace(/\$\{[^}]*\}?/g, '')) && !signed.test(text))
+        .map((text) => `${path}: ${text}`),
+    );
+  assert.deepEqual(found, []);
+});
+
+test('pages for users say "audit log", and have "journal" only as code', () => {
+  const found = projectFiles()
+    .filter((path) =>
+      /^(?:README|SECURITY|docs\/(?!internals\/).*|(?:examples|packaging)\/.*)\.md$/.test(path),
+    )
+    .flatMap((path) =>
+      read(path)
+        .replace(/```[\s\S]*?```|`[^`]*`|\]\([^)]*\)/g, '')
+        .split('\n')
+        .filter((line) => journal.test(line))
+        .map((line) => `${path}: ${line}`),
+    );
+  assert.deepEqual(found, []);
 });
 
 test('a type that is named after a term of the glossary is declared once, and none is named Mark', () => {

@@ -109,7 +109,7 @@ for (const [name, open] of Object.entries(stores))
     }
     await store.write(second.sha256, Buffer.alloc(0));
     for (const turn of [0, 1]) await tiles.check((await readRecord(rows))?.value ?? assert.fail(), turn);
-    assert.deepEqual(logged, Array(3).fill('damaged tiles of the log were rebuilt from the journal'));
+    assert.deepEqual(logged, Array(3).fill('damaged tiles of the log were rebuilt from its events'));
 
     journal.first = SIZE - 1;
     await store.write(vector.sha256, Buffer.alloc(BUNDLE_BYTES));

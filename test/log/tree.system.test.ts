@@ -140,7 +140,7 @@ test('the leader moves tiles into a bundle, and a saved checkpoint still verifie
   await rm(join(site.data, TILES_FOLDER), { recursive: true });
   assert.match((await site.verify()).stderr, /WRONG: tile \S+ is damaged or missing in .*tiles/);
   await (await tree.open(await tree.publish(0))).proveInclusion(0);
-  assert.deepEqual(site.logged, ['damaged tiles of the log were rebuilt from the journal']);
+  assert.deepEqual(site.logged, ['damaged tiles of the log were rebuilt from its events']);
 });
 
 test('a new leader signs an overdue checkpoint at once', async (t) => {
@@ -239,12 +239,12 @@ test('verify names the first entry that is changed or missing, and a damaged til
   await wrong(/entry 500 is missing/);
   await assert.rejects(
     site.tree().publish(0),
-    new RegExp(`the journal has 500 entries, but its tree has ${size}`),
+    new RegExp(`the audit log has 500 entries, but its tree has ${size}`),
   );
   await site.rewrite((entries) => entries.toSpliced(300, 1));
   await site.write(200);
   await wrong(/entry 300 is not the one that the checkpoint covers/);
-  await assert.rejects(site.tree().publish(0), /of the journal is not the one in its tree/);
+  await assert.rejects(site.tree().publish(0), /of the audit log is not the one in its tree/);
 });
 
 test('entries that are dropped before the next checkpoint go unnoticed', async (t) => {

@@ -42,7 +42,7 @@ export const processes: readonly Process[] = [
     ],
     secrets:
       'Everything in requests and responses: plaintext, data keys, SSE-C keys, new access keys and session secrets. The keys of objects, buckets and ' +
-      'volumes in use, the signing keys of the day, and the keys of writers of the journal. ' +
+      'volumes in use, the signing keys of the day, and the keys of writers of the audit log. ' +
       'The credentials of key stores, the database and buckets. TLS keys, the backup key, and the ' +
       'pre-shared keys of hosts and attachments. It has no stored key material, but can have an engine use any of it.',
     opens: ['S3 objects', 'volumes'],
@@ -95,7 +95,7 @@ export const processes: readonly Process[] = [
     name: 'process of a backup repository',
     entries: ['backup/repository/main.ts'],
     secrets:
-      "For a bucket, the backup key and the bucket's credentials. It reads and writes rows and the journal; tokens, objects and the blocks of encrypted volumes stay encrypted.",
+      "For a bucket, the backup key and the bucket's credentials. It reads and writes rows and the audit log; tokens, objects and the blocks of encrypted volumes stay encrypted.",
     opens: ['backups in a bucket'],
   },
   {

@@ -14,7 +14,7 @@ import { Sentences, type Tone } from './verdict.tsx';
 const questions: Readonly<Record<Question, string>> = {
   M: 'Take the key',
   U: 'Have it decrypted',
-  P: 'Watch it pass',
+  P: 'See the data in transit',
 };
 
 interface AnswerProps {

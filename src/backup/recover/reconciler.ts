@@ -129,7 +129,7 @@ export class Reconciler {
   #passEmpty(head: GateHead): Outcome {
     if (this.#historyFor(head) === undefined) return { is: 'open', head, gap: null, isIntact: false };
     const reason =
-      'The database has no journal or no keys, although this node has seen them there. Restore a backup.';
+      'The database has no audit log or no keys, although this node has seen them there. Restore a backup.';
     return { is: 'held', hold: { reason, isNode: true } };
   }
 

@@ -216,7 +216,8 @@ class JournalTail {
     const now = extension.events.reduce((latest, event) => Math.max(latest, entryTime(event)), 0);
     const isNewSegment = this.#isNewSegment;
     const extended = await extendLog(this.#parts.log, this.#stored, { ...extension, now, isNewSegment });
-    if (extended === undefined) throw new StoreError('unavailable', 'another process is writing the journal');
+    if (extended === undefined)
+      throw new StoreError('unavailable', 'another process is writing the audit log');
     [this.#stored, this.#isNewSegment] = [extended, false];
   }
 }

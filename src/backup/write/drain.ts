@@ -37,7 +37,10 @@ export function drainingWriter(parts: DrainParts): BackupWriter {
   async function captureVolumes({ volumes }: BackupSession): Promise<void> {
     const failed = await volumes.drain(() => parts.writePoint());
     if (failed.length > 0)
-      throw new BackupError('unavailable', `${failed.join(', ')} could not be captured, as the log explains`);
+      throw new BackupError(
+        'unavailable',
+        `${failed.join(', ')} could not be captured, as the server’s output explains`,
+      );
   }
 
   /** Writes a point, and waits for its content. If that took long, the point names it as pending, and another follows. */

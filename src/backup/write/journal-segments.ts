@@ -214,7 +214,7 @@ export class JournalSegments {
       yield entry;
       if (++next === end) return;
     }
-    throw new BackupError('unavailable', `entry ${next} of the journal has expired`);
+    throw new BackupError('unavailable', `entry ${next} of the audit log has expired`);
   }
 }
 

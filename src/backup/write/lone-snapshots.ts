@@ -146,7 +146,7 @@ export class LoneSnapshots {
     const access = accessThrough(child, this.#abort.signal);
     const { failed, captured } = await source.captures.take(true);
     const losses = failed.map(
-      (disk) => `the content of ${disk} could not be read: the server's log has the reason`,
+      (disk) => `the content of ${disk} could not be read: the server's output has the reason`,
     );
     const point = await new PointWriter({
       source,

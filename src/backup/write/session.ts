@@ -331,7 +331,7 @@ export async function openSession(
       if (now && unread.length > 0)
         throw new BackupError(
           'damaged',
-          `${unread.join(', ')} could not be read, so nothing is pruned: see the server's log`,
+          `${unread.join(', ')} could not be read, so nothing is pruned: see the server's output`,
         );
       if (now) return prune(newest);
       // The work above may have taken days, and the guard would take an old reading for a jump of the clock.

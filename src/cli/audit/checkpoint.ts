@@ -28,7 +28,7 @@ export const checkpointLines = (
   `${Size} entries, signed ${Signed}, root ${Root}`,
   ...Witnesses.map((witness) => {
     const name = witnessName(witness.Key);
-    const behind = `${Math.max(0, entries - witness.Size)} entries behind the journal`;
+    const behind = `${Math.max(0, entries - witness.Size)} entries behind the audit log`;
     if ((witness.Problem ?? Doubt) === undefined) return `cosigned by ${name}, ${behind}`;
     const last = witness.Cosigned
       ? `Its last cosignature, of ${witness.Cosigned}, is ${behind}`

@@ -60,7 +60,7 @@ export async function readFromCursor({
       if (stop.aborted) break;
       if (expected !== undefined && entry.index > expected)
         printNotice(
-          `lockholm: ${entry.index - expected} events were removed from the journal before they were read.`,
+          `lockholm: ${entry.index - expected} events were removed from the audit log before they were read.`,
         );
       await handle(entry);
       handled = entry;
@@ -85,6 +85,6 @@ async function findStart(data: string, path: string): Promise<ReadOptions> {
     break;
   }
   // After a restore or a power cut, indexes are used again. The events that took them are later than the cursor's.
-  printNotice(`lockholm: the journal no longer has the event of ${path}, so earlier events are repeated.`);
+  printNotice(`lockholm: the audit log no longer has the event of ${path}, so earlier events are repeated.`);
   return { since: Number(time) };
 }

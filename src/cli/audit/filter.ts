@@ -97,7 +97,7 @@ async function requireKnown(
   ];
   const unknown = known.find(({ isKnown }) => !isKnown);
   if (unknown !== undefined)
-    throw new Failure(`The journal has no event of the ${unknown.what}${unknown.hint}.`);
+    throw new Failure(`The audit log has no event of the ${unknown.what}${unknown.hint}.`);
 }
 
 interface Times {

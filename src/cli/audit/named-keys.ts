@@ -43,7 +43,7 @@ export async function namedKeys(data: string, given: string): Promise<NamedKeys>
   if (history.isKnown) return history;
   if (!isAlias) return anyArn((arn) => isStoredAt(arn, name) || (!isBucket && isNamed(arn, name)));
   throw new Failure(
-    `There is no alias ${name}, and none is recorded in the journal${didYouMean(name, history.others)}.`,
+    `There is no alias ${name}, and none is recorded in the audit log${didYouMean(name, history.others)}.`,
   );
 }
 

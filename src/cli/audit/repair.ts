@@ -45,13 +45,13 @@ export function registerRepair(audit: Command): void {
   const command = audit
     .command('repair')
     .argument('[files...]', 'the damaged files; by default all segments are read')
-    .description('keep what is intact in damaged files of the journal; the server must be stopped')
+    .description('keep what is intact in damaged files of the audit log; the server must be stopped')
     .option('--from <folder>', 'take damaged entries from this data folder, into which a backup was restored')
     .option('--yes', 'replace the entries that cannot be recovered with placeholders');
   addServerOptions(command).action(async (files: readonly string[], options: Options) => {
     const { data, json } = options;
     if (!existsSync(journalPath(data)))
-      throw new Failure(`${data} has no journal in files. Name the server's data folder with --data.`);
+      throw new Failure(`${data} has no audit log in files. Name the server's data folder with --data.`);
     await refuseEarlierFolder(data);
     using locks = new DisposableStack();
     for (const name of ['lock', 'front-lock'] as const) locks.defer(await lockDataFolder(data, name));

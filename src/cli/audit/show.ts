@@ -20,7 +20,7 @@ export function registerShow(audit: Command): void {
   const command = audit
     .command('show')
     .argument('<id>', 'event id, or request id')
-    .description('show an event as a CloudTrail record, and its place in the journal');
+    .description('show an event as a CloudTrail record, and its place in the audit log');
   addServerOptions(addProfileOptions(command)).action((id: string, options: ShowOptions) =>
     auditShow(id, options, print),
   );
@@ -46,7 +46,7 @@ export async function auditShow(
   };
   await addJournalAdvice(async () => {
     const { entries } = await lastEntries(data, matches, 100, 1);
-    if (entries.length === 0) throw new Failure(`The journal has no event and no request ${id}.`);
+    if (entries.length === 0) throw new Failure(`The audit log has no event and no request ${id}.`);
     for (const entry of entries) show(json ? printableJson(facts(entry)) : text(entry));
   });
 }

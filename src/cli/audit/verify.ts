@@ -162,7 +162,7 @@ async function verifyLog(
   const Witnesses = checkWitnesses(checkpoint.note, witnesses);
   if (isNewlyAccepted)
     printNotice(
-      `WARNING: At ${accepted.at(-1)} rows that contradicted the journal were accepted. Revoked access may work again.`,
+      `WARNING: At ${accepted.at(-1)} rows that contradicted the audit log were accepted. Revoked access may work again.`,
     );
   return {
     note: signed.note,

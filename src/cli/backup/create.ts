@@ -40,9 +40,7 @@ export function registerCreate(backup: Command): void {
     if (!waits) return show(begun, json, `Backup ${begun.BackupId} is being written to ${begun.Path}.`);
     const done = await waitForBackup(data, begun.BackupId);
     if (done.Status === 'Failed')
-      throw new Failure(
-        `Backup ${done.BackupId} failed: ${done.Failure ?? 'the log of the server says why'}`,
-      );
+      throw new Failure(`Backup ${done.BackupId} failed: ${done.Failure ?? 'the server’s output says why'}`);
     const lines = [
       `Backup ${done.BackupId} is in ${done.Path}.`,
       'The seal is not in it, and without the seal the backup is useless: keep a copy of the seal elsewhere.',

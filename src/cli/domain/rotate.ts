@@ -72,7 +72,7 @@ async function waitForRotation(data: string, interrupt: AbortSignal): Promise<Do
       if (found.Rotation === undefined) return found;
       if (found.Rotation.FailedRuns > 0)
         throw new Failure(
-          'The rotation failed, and will be tried again; both domain keys stay until then. The log of the server ' +
+          'The rotation failed, and will be tried again; both domain keys stay until then. The server’s output ' +
             'says why. To look again: lockholm admin domain show',
         );
       line.show(rotationLine(found.Rotation));

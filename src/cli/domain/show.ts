@@ -48,6 +48,8 @@ const phases: Readonly<Record<Rotation['Phase'], string>> = {
 function rotationLines(rotation: Rotation): readonly string[] {
   const { FailedRuns } = rotation;
   const failed =
-    FailedRuns === 0 ? [] : [`failed ${FailedRuns} times and will be tried again: the log says why`];
+    FailedRuns === 0
+      ? []
+      : [`failed ${FailedRuns} times and will be tried again: the server’s output says why`];
   return [rotationLine(rotation), ...failed];
 }

@@ -37,7 +37,7 @@ async function findRequest(data: string, id: string | undefined): Promise<Decisi
   const [entry] = (await lastEntries(data, matches, 1)).entries;
   if (entry !== undefined) return explainDecision(entry);
   throw new Failure(
-    id === undefined ? 'No request was refused.' : `The journal has no event and no request ${id}.`,
+    id === undefined ? 'No request was refused.' : `The audit log has no event and no request ${id}.`,
   );
 }
 

@@ -15,7 +15,7 @@ export function registerReset(policy: Command): void {
       if (await writeRequest(data, 'ResetKeyPolicy', { Key }, options)) return;
       const reset = await callOperator(data, 'ResetKeyPolicy', { Key });
       if (json) printJson(reset);
-      else print(`${reset.KeyArn} has the default policy. Its account sees that in its journal.`);
+      else print(`${reset.KeyArn} has the default policy. Its account sees that in its audit log.`);
     },
   );
 }

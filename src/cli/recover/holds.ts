@@ -171,6 +171,6 @@ async function waitForServer(data: string): Promise<true> {
     heard = performance.now();
   }
   throw new Failure(
-    'The server does not answer. Read its log, start it if it has stopped, and run this command again.',
+    'The server does not answer. Read its output, start it if it has stopped, and run this command again.',
   );
 }

@@ -100,7 +100,7 @@ const acceptRows = (
   inspected: string | undefined,
 ): Step => ({
   finding:
-    `Rows that contradict the journal: ${Count}${Incomplete ? ', and perhaps others' : ''}. ` +
+    `Rows that contradict the audit log: ${Count}${Incomplete ? ', and perhaps others' : ''}. ` +
     `"lockholm admin rows check" lists them under the digest ${Digest}.`,
   remedy: 'This uses them as they are, which may undo revocations. It is better to put the right rows back.',
   async run(options) {
@@ -125,7 +125,7 @@ const NEW_LOG =
 const beginNewLog = (data: string, problems: readonly string[]): Step => ({
   finding: problems.join('\n') || 'The server finds nothing wrong with its log.',
   remedy:
-    'This ends the log, and begins a new one from the journal as it is. Tenants’ checks and custody reports will warn of it, ' +
+    'This ends the log, and begins a new one from its events as they are. Tenants’ checks and custody reports will warn of it, ' +
     'and open requests for approval become void. Run lockholm audit verify first, and keep a copy of the data as evidence.',
   async run(options) {
     if (await writeRequest(data, 'BeginNewLog', {}, options)) return false;

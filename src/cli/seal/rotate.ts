@@ -42,14 +42,14 @@ export async function followRotation(state: SealState, data: string, json = fals
 
 async function waitForRotation(data: string): Promise<SealState> {
   printNotice(
-    'The server is rotating its seal, and logs the progress. After a crash it resumes at the next start.',
+    'The server is rotating its seal, and its output shows the progress. After a crash it resumes at the next start.',
   );
   for (const deadline = performance.now() + WAIT_MS; performance.now() < deadline; await delay(POLL_MS)) {
     const status = await askServer(data, 'GetStatus', {}).catch(() => undefined);
     if (status?.SealState.Rotating === false && status.Endpoint !== '') return status.SealState;
   }
   throw new Failure(
-    'The server has not answered yet. Read its log, and check later with: lockholm seal show',
+    'The server has not answered yet. Read its output, and check later with: lockholm seal show',
   );
 }
 

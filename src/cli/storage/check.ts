@@ -25,7 +25,7 @@ export function registerCheck(storage: Command): void {
     if (json) printJson(found);
     else show(found);
     if (found.Failure !== undefined)
-      throw new Failure(`The check ended early: ${found.Failure}. See the server log for details.`);
+      throw new Failure(`The check ended early: ${found.Failure}. See the server’s output for details.`);
     if (found.Damaged > 0) process.exitCode = EXIT_FAILURE;
   });
 }

@@ -31,7 +31,7 @@ export async function* readWithProgress(folder: string, message: string, log: Pi
 const contradicts = (folder: string, what: string): JournalError =>
   new JournalError(
     'corrupt',
-    `The journal in ${folder} cannot be converted: ${what}. The files are unchanged. ` +
+    `The audit log in ${folder} cannot be converted: ${what}. The files are unchanged. ` +
       'Find out who can write to them or to their backup, and use a good copy.',
   );
 
@@ -67,7 +67,7 @@ export async function checkChain(
   const [oldest, last] = [headers[0], headers.at(-1)];
   if (oldest === undefined || last === undefined || oldest === last) return;
   let [chain, at, broken] = [chainStart(oldest), 1, 0];
-  for await (const { index, envelope } of readWithProgress(folder, 'the journal is being checked', log)) {
+  for await (const { index, envelope } of readWithProgress(folder, 'the audit log is being checked', log)) {
     const next = headers[at];
     if (next === undefined) break;
     chain.update(leafHash(envelope));

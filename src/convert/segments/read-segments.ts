@@ -56,5 +56,5 @@ export async function* readSegments(folder: string, from = 0): AsyncGenerator<Jo
 const missingSegment = (folder: string, first: number): JournalError =>
   new JournalError(
     'corrupt',
-    `The journal is incomplete: ${segmentPath(folder, first, 'log')} is missing. Restore it from a backup.`,
+    `The audit log is incomplete: ${segmentPath(folder, first, 'log')} is missing. Restore it from a backup.`,
   );

@@ -78,7 +78,8 @@ export const isEarlierSegment = (header: Buffer): boolean =>
 export function decodeSegmentHeader(kind: FileKind, bytes: Buffer, path: string): SegmentHeader {
   const refuse = (why: string) => damaged(path, 0, why);
   if (bytes.length < HEADER_SIZE) throw refuse('its header is cut off');
-  if (bytes.toString('latin1', 0, 8) !== MAGIC[kind]) throw refuse('it is not a journal file of this kind');
+  if (bytes.toString('latin1', 0, 8) !== MAGIC[kind])
+    throw refuse('it is not an audit log file of this kind');
   if (isEarlierSegment(bytes)) throw new EarlierFormError(path);
   if (bytes.readUInt32BE(8) > VERSION) {
     throw new JournalError('corrupt', `${path} was written by a newer Lockholm: start that version instead.`);
@@ -96,9 +97,9 @@ export function decodeSegmentHeader(kind: FileKind, bytes: Buffer, path: string)
 export function damaged(path: string, offset: number, why: string): JournalError {
   return new JournalError(
     'corrupt',
-    `The journal is damaged: ${path}, byte ${offset}: ${why}. Nothing was changed. To get this file back, ` +
-      'run lockholm backup restore into a new folder, and copy both files of the segment from its journal. If no backup ' +
+    `The audit log is damaged: ${path}, byte ${offset}: ${why}. Nothing was changed. To get this file back, ` +
+      'run lockholm backup restore into a new folder, and copy both files of the segment from its folder journal/. If no backup ' +
       'has them, run lockholm audit repair of the release that wrote the folder. ' +
-      'To continue without any events, replace the journal folder with an empty one, and keep it.',
+      'To continue without any events, replace the folder journal/ with an empty one, and keep it.',
   );
 }

@@ -82,7 +82,7 @@ export class SegmentReader {
       const reader = new SegmentReader(folder, log.header, files);
       if (!bodies.header.previous.equals(log.header.previous)) {
         await bodies.file.close();
-        throw damaged(segmentPath(folder, first, 'bodies'), 20, 'it belongs to another journal');
+        throw damaged(segmentPath(folder, first, 'bodies'), 20, 'it belongs to another audit log');
       }
       return reader;
     } catch (error) {
@@ -142,7 +142,7 @@ export class SegmentReader {
   /** Returns the error for a stop that is not due to a torn write. */
   damage(): JournalError {
     const stop = this.#stop;
-    if (stop === undefined) return new JournalError('unavailable', 'the journal was not read to its end');
+    if (stop === undefined) return new JournalError('unavailable', 'the audit log was not read to its end');
     const path = segmentPath(this.folder, this.header.first, stop.file);
     return damaged(path, stop[stop.file], `record ${stop.index} ${stop.detail}`);
   }
@@ -202,7 +202,7 @@ async function openSegmentFile(folder: string, first: number, kind: FileKind) {
       throw new JournalError('unavailable', `cannot open ${path}: ${error.code}`, error);
     throw new JournalError(
       'corrupt',
-      `The journal is incomplete: ${path} is missing. Restore it from a backup.`,
+      `The audit log is incomplete: ${path} is missing. Restore it from a backup.`,
     );
   });
   try {

@@ -48,7 +48,7 @@ function howWords(standing: Standing): string {
     return hasCiphertext(standing) ? 'has only encrypted data' : 'has no way to the key';
   }
   if (judged.materials.includes(UNENCRYPTED)) return 'needs no key';
-  const how = { M: 'can take the key', U: 'can use the key', P: 'sees it pass' }[by];
+  const how = { M: 'can take the key', U: 'can use the key', P: 'sees it in transit' }[by];
   return by === 'M' && isUnseen(standing) ? `${how}, unseen` : how;
 }
 

@@ -191,7 +191,7 @@ const ERASE_BUCKET = [
 ];
 
 const OUTLAST_HISTORY =
-  'Declare the fact retention for the database, and wait until its history of that time has expired.';
+  'Declare how long the database keeps its history ("retention" in the setting facts), and wait until that time has passed.';
 
 /** A new backup comes first, so that the data is never without one. */
 function replaceBackups({ backups: groups }: Collected): readonly string[] {
@@ -224,7 +224,7 @@ function declareSoleHolder(facts: readonly Fact[]): readonly Remedy[] {
   if (materials.length === 0) return [];
   const steps = materials.map(
     (material) =>
-      `If that is so, declare the fact sole with the party ${tenantsIn(facts)[0]} and the material ${material}.`,
+      `If that is so, declare it in the setting facts: add "sole" with the party ${tenantsIn(facts)[0]} and the material ${material}.`,
   );
   return [
     {

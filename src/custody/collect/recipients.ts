@@ -101,7 +101,7 @@ export async function findRecipients(
       'may have read it in a snapshot that this report cannot trace',
       sources.viewer ? ASK_OPERATOR : NEW_DATA,
     ),
-    ...doubt(unrecorded, 'may have read it at a time that the journal no longer covers'),
+    ...doubt(unrecorded, 'may have read it at a time that the audit log no longer covers'),
     ...doubt(
       traced.length < earlierBuckets.length ? [ANYBODY] : [],
       'may have read it in a bucket or under a key that this report cannot trace',

@@ -81,7 +81,7 @@ export const hsmCosts = ({ total, present }: HsmHours): readonly Figure[] => [
     how: `${total} metered hours, partial hours rounded up`,
   },
   {
-    what: 'HSMs that are not deleted, locked or not, a year',
+    what: 'existing HSMs, including locked ones, for a year',
     usd: cents(present * HOURS_PER_YEAR * prices.hsm.usd),
     how: `${present} HSM${present === 1 ? '' : 's'}, ${HOURS_PER_YEAR} hours each`,
   },

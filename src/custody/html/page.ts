@@ -8,7 +8,15 @@ import { findingsOf } from '../report/findings.ts';
 import { legend, notices, receivers, validity } from '../report/footer.ts';
 import { groupAlike } from '../report/overview.ts';
 import type { Report } from '../report/report.ts';
-import { assumedWords, before, HOW_TO_DECLARE, shortName, supposition, UNDECLARED } from '../report/words.ts';
+import {
+  arrangementLabel,
+  assumedWords,
+  before,
+  HOW_TO_DECLARE,
+  shortName,
+  supposition,
+  UNDECLARED,
+} from '../report/words.ts';
 import { type Html, html } from './escape.ts';
 import { comparison, overview } from './overview.ts';
 import { pathPictures } from './picture.ts';
@@ -113,7 +121,7 @@ ${crosswalk.map((row) => {
   const own = subjects
     .filter(({ arrangements }) => arrangements.includes(row.arrangement))
     .map(({ name }) => name);
-  return html`<tr><th scope="row">${row.arrangement}${own.length === 0 ? '' : html`<br><span class="soft">${own.length} in this report</span>`}</th><td data-label="commonly said">${row.commonlySaid}</td><td data-label="AWS states">${row.awsStates}</td><td data-label="here">${row.here}</td><td data-label="why">${row.why}</td></tr>\n`;
+  return html`<tr><th scope="row">${arrangementLabel(row.arrangement)}${own.length === 0 ? '' : html`<br><span class="soft">${own.length} in this report</span>`}</th><td data-label="commonly said">${row.commonlySaid}</td><td data-label="AWS states">${row.awsStates}</td><td data-label="here">${row.here}</td><td data-label="why">${row.why}</td></tr>\n`;
 })}
 </tbody></table>`;
 }

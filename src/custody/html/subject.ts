@@ -60,7 +60,7 @@ const answersTable = (answers: readonly RatedParty[]): Html =>
 ${answers.map((each) => html`<tr><th scope="row">${each.name}<br><span class="note">${each.role}</span></th>${ratingCell(each, 'can read it')}</tr>\n`)}
 </tbody></table>`;
 
-const HEADS = { M: 'Has the key', U: 'Can use it', P: 'Sees data pass' } as const;
+const HEADS = { M: 'Has the key', U: 'Can use it', P: 'Sees data in transit' } as const;
 
 const questionsTable = ({ rows }: SubjectReport): Html =>
   html`<table class="stacked questions"><thead><tr><th scope="col">Who</th>${questions.map((each) => html`<th scope="col">${HEADS[each]}</th>`)}</tr></thead><tbody>
@@ -100,7 +100,7 @@ const holderWords = ({ place }: { readonly place: string }): string =>
 function material(lineage: LineageReport, exposed: readonly string[]): Html {
   const { material: id, events, inBackups, outlivedByBackup, sameAs, objects } = lineage;
   return html`<h3>${materialWords(id)}</h3><ul>
-${events.map(({ event, time, entry, holders }) => html`<li>${event} ${time}, journal entry <code>${entry}</code>; held by ${holders.map(holderWords).join(', ') || 'nobody on record'}</li>\n`)}
+${events.map(({ event, time, entry, holders }) => html`<li>${event} ${time}, audit log entry <code>${entry}</code>; held by ${holders.map(holderWords).join(', ') || 'nobody on record'}</li>\n`)}
 ${origins(lineage).map((origin) => html`<li>${origin}</li>\n`)}
 ${exposed.map((those) => html`<li>Could have taken a copy: ${those}</li>\n`)}
 ${inBackups.length === 0 ? html`` : html`<li>In backups ${inBackups.join(', ')}${outlivedByBackup ? html`, <strong>although it is destroyed</strong>` : ''}</li>`}

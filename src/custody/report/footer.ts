@@ -19,7 +19,7 @@ export function validity({ validAt }: Report): string {
   const { time, journalEntries, logHead, checkpoint } = validAt;
   const [origin, size, root] = checkpoint?.note.split('\n') ?? [];
   const named = checkpoint ? ` Checkpoint: ${origin}, size ${size}, root ${root}.` : '';
-  return `Valid at ${time}${logHead === '' ? '' : `; journal: ${journalEntries} entries, head ${logHead}`}.${named} ${witnessSentence(validAt)}`;
+  return `Valid at ${time}${logHead === '' ? '' : `; audit log: ${journalEntries} entries, head ${logHead}`}.${named} ${witnessSentence(validAt)}`;
 }
 
 /** Principals that received plaintext or data keys, summed over the subjects. */

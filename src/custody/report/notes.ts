@@ -257,7 +257,7 @@ function databaseNotes(
 ): readonly string[] {
   const until = (deleted: number): string =>
     days === undefined
-      ? 'for as long as that is kept. To say how long, declare the fact retention for the place database'
+      ? 'for as long as that is kept. To say how long, add "retention" for the place "database" to the setting facts'
       : `until ${toIsoTime(deleted + days * DAY_MS)}, by the declared retention`;
   return [
     ...keys
@@ -268,7 +268,7 @@ function databaseNotes(
           ? []
           : `Material ${id} was deleted, but is recoverable with the seal from the database’s history, ${until(deleted)}.`;
       }),
-    `${ASSUMES} whoever administers the database only reads it. Without the seal they cannot forge a row, and an older or deleted one is refused. But they can undo a revocation by putting back the rows and the journal together, for all nodes or for one.`,
+    `${ASSUMES} whoever administers the database only reads it. Without the seal they cannot forge a row, and an older or deleted one is refused. But they can undo a revocation by putting back the rows and the audit log together, for all nodes or for one.`,
   ];
 }
 

@@ -49,7 +49,13 @@ export const partyNames: Readonly<Record<PartyKind | JointKind, PartyNames>> = {
     'root',
     'sysadmin',
   ),
-  keeper: defineNames('the seal’s keeper', 'keeps the seal', 'keeper of the seal', 'seal keeper', 'keeper'),
+  keeper: defineNames(
+    'whoever keeps the server’s seal',
+    'keeps the seal',
+    'keeper of the seal',
+    'seal keeper',
+    'keeper',
+  ),
   approver: defineNames('whoever approves uses', 'approves uses', 'approver'),
   'host-provider': defineNames(
     'the hosting company',

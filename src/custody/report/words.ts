@@ -6,7 +6,7 @@ import { missingOptions } from './assumptions.ts';
 import { exposedText } from './exposure.ts';
 import type { SubjectKind } from './found-subject.ts';
 import { namesOf } from './party-names.ts';
-import type { LineageReport, Report, RowReport, SubjectReport } from './report.ts';
+import type { ArrangementName, LineageReport, Report, RowReport, SubjectReport } from './report.ts';
 
 /** Returns the level of one of the three questions. A government includes your own parties here. */
 export const verdictWords = (question: Question, cells: RowReport['cells']): string =>
@@ -21,9 +21,15 @@ export function shortName({ aliases: [alias], name }: Pick<SubjectReport, 'alias
   return id === undefined ? name : `key ${id.slice(0, SHORT_ID_LENGTH)}…`;
 }
 
+/** Returns an arrangement's name for readers. Its value in JSON is part of the report's format. */
+export const arrangementLabel = (name: ArrangementName): string =>
+  name === 'HSM cluster used directly' ? 'keys in HSMs, without KMS' : name;
+
 /** Names the subject's arrangement, or counts them if it has several. */
 export const arrangementWords = ({ arrangements }: Pick<SubjectReport, 'arrangements'>): string =>
-  arrangements.length === 1 ? arrangements.join() : `${arrangements.length} kinds of key`;
+  arrangements.length === 1
+    ? arrangements.map(arrangementLabel).join()
+    : `${arrangements.length} kinds of key`;
 
 const kindWords: Readonly<Record<SubjectKind, string>> = {
   key: 'key',

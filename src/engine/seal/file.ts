@@ -143,7 +143,11 @@ export function requireOpened(seal: SealDocument, slot: Slot, slotKey: Uint8Arra
 /** Throws SealError if the seal has no file slot. */
 export function openByFile(seal: SealDocument): SealKeys {
   const slot = seal.slots.find((each) => each.kind === 'file');
-  if (slot === undefined) throw new SealError('refused', 'The seal has no file slot. Check --seal.');
+  if (slot === undefined)
+    throw new SealError(
+      'refused',
+      'This needs a seal file that holds its own key, but this one is opened in another way. Check --seal.',
+    );
   return requireOpened(seal, slot, Buffer.from(slot.key, 'base64'));
 }
 

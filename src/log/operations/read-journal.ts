@@ -56,7 +56,7 @@ export const readJournal = (journal: BlockJournal, token: string, stopping: Abor
       if (!timingSafeEqual(hash('sha256', Token, 'buffer'), hash('sha256', token, 'buffer')))
         throw new ServiceError(
           'AccessDeniedException',
-          'Reading the journal needs access to the data folder.',
+          'Reading the audit log needs access to the data folder.',
         );
       for (const end = performance.now() + WAIT_MS; ; await delay(POLL_MS, undefined, { ref: false })) {
         const { page, isNews } = await readPage(journal, query);

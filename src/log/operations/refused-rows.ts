@@ -169,11 +169,11 @@ export async function rowWarnings(freshRows: FreshRows, rows: Rows): Promise<rea
   const warnings = [];
   if (freshRows.refused.size > 0 || freshRows.mode === 'held')
     warnings.push(
-      'Rows of the database contradict the journal: they were put back or removed from outside the server.',
+      'Rows of the database contradict the audit log: they were put back or removed from outside the server.',
     );
   if (accepted !== undefined)
     warnings.push(
-      `Rows that contradicted the journal were accepted, last at ${isoTime(accepted.value.time)}. This report may omit what they recorded.`,
+      `Rows that contradicted the audit log were accepted, last at ${isoTime(accepted.value.time)}. This report may omit what they recorded.`,
     );
   return warnings;
 }

@@ -96,7 +96,7 @@ export async function extendTree(parts: TreeParts, current: CurrentTree, end: nu
     if (found.size >= STEP_ACCOUNTS) break;
     await turn();
   }
-  if (next === start) throw new TlogError('mismatch', `entry ${start} is missing from the journal`);
+  if (next === start) throw new TlogError('mismatch', `entry ${start} is missing from the audit log`);
   const digested = hasDigests ? Math.max(next, record.digested) : record.digested;
   if (edge.size === record.size && digested === record.digested) return next;
   const { events, changes, chains } = await buildDigests(parts, record, found, digested).catch(
@@ -118,7 +118,7 @@ async function requireUnchanged({ treeRows }: TreeParts, stored: Stored<TreeReco
 
 function requireEntries({ journal }: TreeParts, { size }: TileTree): void {
   if (journal.size < size)
-    throw new TlogError('mismatch', `the journal has ${journal.size} entries, but its tree has ${size}`);
+    throw new TlogError('mismatch', `the audit log has ${journal.size} entries, but its tree has ${size}`);
 }
 
 /** Compares the leaves that the tree has already, and returns the others. */
@@ -126,7 +126,7 @@ async function skipKnown(tree: TileTree, { first, hashes }: LeafRun): Promise<Bu
   let at = 0;
   for (let index = first; index < tree.size && at < hashes.length; index += 1, at += HASH_SIZE)
     if (!(await tree.leaf(index)).equals(hashes.subarray(at, at + HASH_SIZE)))
-      throw new TlogError('mismatch', `entry ${index} of the journal is not the one in its tree`);
+      throw new TlogError('mismatch', `entry ${index} of the audit log is not the one in its tree`);
   return hashes.subarray(at);
 }
 

@@ -201,10 +201,10 @@ export class Tiles {
     const { log } = this.#parts;
     if (isRight) {
       this.lost.delete(number);
-      log.warn('damaged tiles of the log were rebuilt from the journal', { bundle });
+      log.warn('damaged tiles of the log were rebuilt from its events', { bundle });
     } else if (!this.lost.has(number)) {
       this.lost.add(number);
-      const advice = 'the journal no longer has their entries: see docs/operate/verify-log.md';
+      const advice = 'the audit log no longer has their entries: see docs/operate/verify-log.md';
       log.error('tiles of the log are damaged or missing', { bundle, advice });
     }
   }

@@ -268,7 +268,7 @@ const notWitnessed = (needed: number, detail: string): ServiceError =>
 /** The work continues after the time is up. */
 async function within<T>(ms: number, work: Promise<T>): Promise<T> {
   const late = Promise.withResolvers<never>();
-  const message = 'the tree is still being built over the journal: try again later';
+  const message = 'the tree is still being built over the audit log: try again later';
   using _ = setTimeout(() => late.reject(new StoreError('unavailable', message)), ms);
   return await Promise.race([work, late.promise]);
 }

@@ -54,7 +54,7 @@ export async function verifyEntries(
   };
   const skipRemoved = async (end: number) => {
     const retained = Math.max(next, await log.firstRetained());
-    if (retained < end) throw new TlogError('mismatch', `entry ${retained} is missing from the journal`);
+    if (retained < end) throw new TlogError('mismatch', `entry ${retained} is missing from the audit log`);
     for (let index = Math.floor(next / TILE_WIDTH); index * TILE_WIDTH < end; index += 1)
       await loadTile(index);
     counts.removed += end - next;
@@ -65,7 +65,7 @@ export async function verifyEntries(
       counts.later += 1;
       continue;
     }
-    if (entry.index < next) throw new TlogError('mismatch', `entry ${entry.index} is in the journal twice`);
+    if (entry.index < next) throw new TlogError('mismatch', `entry ${entry.index} is in the audit log twice`);
     if (entry.index > next) await skipRemoved(entry.index);
     if (tile.index !== Math.floor(next / TILE_WIDTH)) await loadTile(Math.floor(next / TILE_WIDTH));
     checkLeaf(entry, tile.hashes);
@@ -79,8 +79,8 @@ export async function verifyEntries(
   }
   // Retention keeps the last entry of a tree, so that no claim of retention can hide a shortened journal.
   if (next < tree.size && newest === undefined && (await log.firstRetained()) > next)
-    throw new TlogError('mismatch', `the journal has none of the ${tree.size} entries of the checkpoint`);
-  if (next < tree.size) throw new TlogError('mismatch', `entry ${next} is missing from the journal`);
+    throw new TlogError('mismatch', `the audit log has none of the ${tree.size} entries of the checkpoint`);
+  if (next < tree.size) throw new TlogError('mismatch', `entry ${next} is missing from the audit log`);
   return { ...counts, times: oldest && newest && [entryTime(oldest), entryTime(newest)] };
 }
 

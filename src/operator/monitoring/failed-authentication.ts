@@ -92,7 +92,10 @@ export class FailedAuthentication {
     try {
       await this.#events.journal.append(encodeServerEvent(this.#events, 'AuthenticationFailed', facts));
     } catch (error) {
-      this.#log.error('requests that failed authentication were not journalled', { requests, error });
+      this.#log.error('requests that failed authentication were not recorded in the audit log', {
+        requests,
+        error,
+      });
     }
   }
 }

@@ -25,7 +25,7 @@ const ownProblems: Problems<Monitor, undefined> = {
       minutes: 5,
       summary: 'The state of HSMs, key stores and backups cannot be read, so their problems may be missed.',
       advice:
-        'If an engine is unavailable, fix that first. Otherwise look in the log for a database error ' +
+        'If an engine is unavailable, fix that first. Otherwise look in the server’s output for a database error ' +
         'or a row that is not authentic, and check whether the machine is overloaded.',
       detect: (monitor) => monitor.unreadable,
     },

@@ -76,7 +76,7 @@ export const tooManyEvents = (admission: Admission): ServiceError =>
   new ServiceError(
     'ThrottlingException',
     admission === 'authorised'
-      ? 'Your calls write too much to the audit journal. Reduce their frequency, or ask the operator for more space.'
+      ? 'Your calls write too much to the audit log. Reduce their frequency, or ask the operator for more space.'
       : 'Too many of your calls were refused. Correct them, or reduce their frequency to see the reason.',
   );
 

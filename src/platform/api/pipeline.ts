@@ -77,7 +77,7 @@ export type CallObserver = (bound: BoundOperation, ms: number, error: ServiceErr
 /** The maximum number of changes that a party queues for one row, which is a few seconds of work for the store. */
 const MAX_WAITING = 1000;
 export const NEWEST_TLS = '1.3';
-const UNWRITABLE = 'the journal cannot be written';
+const UNWRITABLE = 'the audit log cannot be written';
 
 interface Arrival {
   readonly request: Request;

@@ -15,14 +15,16 @@ export interface Eraser {
 
 /** An empty file at `failedPath` keeps a failure visible across restarts, until the job that needs the erasure is retried. */
 export function createEraser(store: Pick<Store, 'erase'>, failedPath: string, log: Log): Eraser {
-  let problem = existsSync(failedPath) ? 'it failed before the last restart; see the log' : undefined;
+  let problem = existsSync(failedPath)
+    ? 'it failed before the last restart; see the server’s output'
+    : undefined;
   const erase = coalesceRuns(async () => {
     try {
       await store.erase();
       if (problem !== undefined) await rm(failedPath, { force: true });
       problem = undefined;
     } catch (error) {
-      problem = error instanceof StoreError ? error.message : 'an internal error; see the log';
+      problem = error instanceof StoreError ? error.message : 'an internal error; see the server’s output';
       log('erasure-failed', { problem, ...errorOrigin(error) });
       await replaceFileDurably(failedPath, '', 0o600).catch((cause: unknown) =>
         log('erasure-failure-not-stored', errorOrigin(cause)),

@@ -190,10 +190,10 @@ export function explainDoubt(doubt: ClockDoubt): string {
   const time = (ms: number) => new Date(ms).toISOString();
   const compared =
     known === 0
-      ? 'and this cannot be checked: the journal is empty, though there are keys'
+      ? 'and this cannot be checked: the audit log is empty, though there are keys'
       : `more than a day past ${time(known)}, as when the server was off that long`;
   const retention = needsOperator(doubt)
-    ? 'Object locks and the retention of the journal and of backups wait until the clock is acknowledged or corrected'
+    ? 'Object locks and the retention of the audit log and of backups wait until the clock is acknowledged or corrected'
     : 'They then resume automatically';
   return `the clock read ${time(seen)}, ${compared}. Deletions wait until ${time(pausedUntil(doubt))}. ${retention}`;
 }

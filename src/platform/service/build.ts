@@ -78,7 +78,7 @@ function checkMembers(
     if (shape === undefined)
       throw new Error(`operation ${name} names member ${member}, which its input lacks`);
     if (audit.includes(member) && (sensitive || isSensitive(shape)))
-      throw new Error(`operation ${name} would write the sensitive member ${member} to the journal`);
+      throw new Error(`operation ${name} would write the sensitive member ${member} to the audit log`);
     if (!readOnly && !TAG_MEMBERS.includes(member) && hasTags(member, shape))
       throw new Error(`policies would not see the tags in ${member} of ${name}: add it to resolvers.ts`);
   }

@@ -23,7 +23,7 @@ const RESTORE =
 export const staleState = (stored: number, recorded: number): DomainError =>
   new DomainError(
     'stale',
-    `the database is older than the journal: its domain state has epoch ${stored}, and the journal records another ` +
+    `the database is older than the audit log: its domain state has epoch ${stored}, and the audit log records another ` +
       `state, of epoch ${recorded}. An old copy of the database was put in place, without what was deleted and ` +
       `disabled since. ${RESTORE}`,
   );
@@ -32,7 +32,7 @@ export const staleState = (stored: number, recorded: number): DomainError =>
 export const lostState = (): DomainError =>
   new DomainError(
     'lost',
-    'there is a journal, but the domain state that it belongs to is missing: the database was lost or ' +
+    'there is an audit log, but the domain state that it belongs to is missing: the database was lost or ' +
       `taken away, and a new one could read nothing of what was encrypted. ${RESTORE}`,
   );
 
@@ -60,8 +60,8 @@ export const rulesRolledBack = (): DomainError =>
   );
 
 export const JOURNAL_LOST =
-  'the journal is empty but the database is not new: its events are lost, and a rollback of the database ' +
-  'could not be detected at this start. If you have the journal files, stop the server and put them back; ' +
+  'the audit log is empty but the database is not new: its events are lost, and a rollback of the database ' +
+  'could not be detected at this start. If you have the audit log files, stop the server and put them back; ' +
   'else find out who removed them. Deletions wait if the clock cannot be trusted without it (lockholm status)';
 
 /** Converts an engine's refusal of a state to an error that says what to do. Returns other errors unchanged. */

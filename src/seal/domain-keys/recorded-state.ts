@@ -29,7 +29,7 @@ const lastState: Reducer<RecordedState> = {
     if (entry.body.length === 0)
       throw new JournalError(
         'corrupt',
-        `Entry ${entry.index} of the journal recorded a domain state, but its body was erased. Restore the last backup, and find out who can write to the journal.`,
+        `Entry ${entry.index} of the audit log recorded a domain state, but its body was erased. Restore the last backup, and find out who can write to the audit log.`,
       );
     if (typeof facts?.epoch === 'number')
       put('', '', { epoch: facts.epoch, sha256: String(facts.sha256), at: entry.index });

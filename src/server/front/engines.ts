@@ -17,7 +17,9 @@ export interface EngineObservers {
 export function connectEngines(pairs: EnginePairs, { sessions, domain, log }: EngineObservers) {
   const { watch } = pairs;
   const noted = (work: Promise<void>): void => {
-    work.catch((error: unknown) => log.error('a session of the engine was not journalled', { error }));
+    work.catch((error: unknown) =>
+      log.error('a session of the engine was not recorded in the audit log', { error }),
+    );
   };
   const engine = new EngineClient({
     onPairLost(lane) {

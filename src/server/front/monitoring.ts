@@ -20,7 +20,7 @@ export function startMonitoring(front: Monitored) {
     { folder: settings.data, name: 'database' },
     {
       folder: journalPath(settings.data),
-      name: 'journal',
+      name: 'audit log',
       refused: () => front.sqlite !== undefined && front.audit.journal.failure?.code === 'full',
     },
   ]);

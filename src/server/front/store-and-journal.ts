@@ -95,7 +95,7 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
     announce: (_first: number, _days: number): Promise<void> =>
       Promise.reject(new Error('the tree is not open')),
   };
-  const report = (error: Error) => log.warn('the journal needs attention', { error });
+  const report = (error: Error) => log.warn('the audit log needs attention', { error });
   const needed = (): number =>
     Math.min(freshRows.neededIndex, retention.treeNeeds(), retention.backupNeeds());
   const audit = openAudit({

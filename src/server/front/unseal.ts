@@ -67,7 +67,7 @@ export async function unseal(
   await freshRows.open(authenticator);
   if (postgres !== undefined) {
     const report = (error: Error) =>
-      log.warn('the states of rows could not be read from the journal', { error });
+      log.warn('the states of rows could not be read from the audit log', { error });
     closing.defer(followJournal(freshRows, rows, report));
     domain.watchEpoch(rows);
   }
@@ -98,7 +98,7 @@ export async function unseal(
 /** An empty journal is reported by the domain. */
 function logTruncation({ missingEntries, lastTimeFound }: Audit, log: Log): void {
   if (missingEntries > 0 && lastTimeFound > 0)
-    log.warn('the journal was truncated: entries that the database refers to are missing from its end', {
+    log.warn('the audit log was truncated: entries that the database refers to are missing from its end', {
       missingEntries,
       advice: 'if you have its files, stop the server and put them back; otherwise find out who removed them',
     });

@@ -28,7 +28,7 @@ export const ec2Problems: Problems<Ec2, HostStatus> = {
       minutes: 5,
       summary: 'An attached volume could not be opened again after a restart.',
       advice:
-        'Look for `cannot be served` in the log. Usually its KMS key is disabled, its key store is disconnected or its grant was revoked. ' +
+        'Look for `cannot be served` in the server’s output. Usually its KMS key is disabled, its key store is disconnected or its grant was revoked. ' +
         'The tenant corrects that or detaches the volume; the server retries every minute.',
       detect: ({ attachments }) => listed([...attachments.failures.keys()]),
     },

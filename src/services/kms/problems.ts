@@ -29,7 +29,7 @@ export const kmsProblems: Problems<StartedKms, KeyStoreStates> = {
       minutes: 20,
       summary: 'The latest call to the proxy of a connected external key store has failed.',
       advice:
-        'The log has the endpoint and the cause. Check the network and `xks-allow-list`, and tell the tenant, who runs the proxy.',
+        'The server’s output has the endpoint and the cause. Check the network and `xks-allow-list`, and tell the tenant, who runs the proxy.',
       detect: ({ proxies }, stores) =>
         idsWhere(stores, ({ id, state }) => state === 'CONNECTED' && proxies.outcomes.isFailing(id)),
     },

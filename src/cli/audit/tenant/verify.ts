@@ -115,7 +115,7 @@ async function openSource(file: string | undefined, options: TenantVerifyOptions
 
 function warn({ rowsAccepted, logAccepted }: Verified): void {
   if (rowsAccepted)
-    printNotice(`WARNING: At ${rowsAccepted} the operator accepted rows that contradicted the journal.`);
+    printNotice(`WARNING: At ${rowsAccepted} the operator accepted rows that contradicted the audit log.`);
   if (logAccepted)
     printNotice(
       `WARNING: At ${logAccepted} the operator began a new log. Earlier entries may have been removed.`,

@@ -30,17 +30,19 @@ export function compareHeads(lines: readonly string[], first: number, heads: rea
   for (const { sequence, hash } of heads) {
     if (sequence < latest)
       throw new Failure(
-        `The journal shows that the HSM's log went back from entry ${latest} to ${sequence}.`,
+        `Your account's log shows that the HSM's log went back from entry ${latest} to ${sequence}.`,
       );
     latest = sequence;
     const line = lines[sequence - first];
     if (line === undefined) continue;
     if (lineHash(line) !== hash)
-      throw new Failure(`Entry ${sequence} differs from the head in the journal: the log was rewritten.`);
+      throw new Failure(
+        `Entry ${sequence} differs from the head in your account's log: the HSM's log was rewritten.`,
+      );
     confirmed = sequence;
   }
   if (confirmed > 0) return { confirmed, latest };
   throw new Failure(
-    'The journal has no head of this HSM among these entries. Check the profile, and --first.',
+    'Your account’s log has no head of this HSM among these entries. Check the profile, and --first.',
   );
 }

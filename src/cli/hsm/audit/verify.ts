@@ -58,7 +58,7 @@ async function verify(options: Options, file = ''): Promise<Answer> {
       ? ` It also has entry ${journal.latest}: the file is older than that, or its end was removed.`
       : '';
   const end = journal
-    ? `The journal confirms them up to ${journal.confirmed}.${later}`
+    ? `Your account's log confirms them up to ${journal.confirmed}.${later}`
     : 'The file cannot prove that there are no other entries.';
   return {
     data: { entries: entries.length, first: first.sequence, last: last.sequence, signed, identity, journal },

@@ -162,7 +162,7 @@ export class Follower {
     await this.advance();
     for (const end = journal.size; this.#recent.next < end; await this.advance())
       if (this.#isFull || (filter === undefined && end - this.#recent.next > MAX_UNSAVED.entries))
-        throw new JournalError('unavailable', 'The leader has not yet derived its rows from the journal.');
+        throw new JournalError('unavailable', 'The leader has not yet derived its rows from the audit log.');
   }
 
   /** The values in memory are taken at once, so that they belong to `base` even if a save ends meanwhile. */
@@ -191,7 +191,9 @@ export class Follower {
     if (this.#saving !== undefined || this.#base !== known) return;
     const isForeign = leaf !== undefined && found.leaf !== undefined && leaf !== found.leaf;
     if (isLost || isForeign)
-      onDamage(new DamagedPageError(`the derived row ${name}/root is missing, forged or of another journal`));
+      onDamage(
+        new DamagedPageError(`the derived row ${name}/root is missing, forged or of another audit log`),
+      );
     if (found.authentic === undefined && known?.authentic !== undefined) {
       [this.#base, this.#mayBeDamaged] = [{ ...known, content: found.content }, true];
       return;

@@ -19,7 +19,7 @@ import { type EarlierStates, RowLog, type RowLogParts } from './row-log.ts';
 import { ABSENT, keyOf, refOf, stateOf } from './state-map.ts';
 
 export const ROWS_REFUSED = 'RowsRefused';
-export const REFUSAL_MESSAGE = 'rows of the database contradict the journal, and are refused';
+export const REFUSAL_MESSAGE = 'rows of the database contradict the audit log, and are refused';
 
 export interface RefusedRow extends RowRef {
   /** `old`: the journal has another state. `missing`: the row was removed. `revived`: it should not exist. */
@@ -223,7 +223,7 @@ export class FreshRows {
     const [first] = differing;
     if (first !== undefined && isStrict)
       throw new RefusedRowError(
-        `row ${first.table} ${first.id} is ${first.kind}, according to the journal. Run: lockholm admin rows check`,
+        `row ${first.table} ${first.id} is ${first.kind}, according to the audit log. Run: lockholm admin rows check`,
       );
     return rows;
   }
@@ -287,6 +287,6 @@ export class FreshRows {
     log.error(REFUSAL_MESSAGE, { ...facts, advice: 'run lockholm admin rows check' });
     this.log
       .record(ROWS_REFUSED, facts)
-      .catch((error: unknown) => log.warn('the journal needs attention', { error }));
+      .catch((error: unknown) => log.warn('the audit log needs attention', { error }));
   }
 }

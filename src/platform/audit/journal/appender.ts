@@ -150,8 +150,8 @@ export function journalFailure(error: unknown): JournalError {
   return FULL.has(code)
     ? new JournalError(
         'full',
-        `The journal cannot be written: no space (${code}). Free some disk space.`,
+        `The audit log cannot be written: no space (${code}). Free some disk space.`,
         error,
       )
-    : new JournalError('unavailable', `The journal cannot be used: ${messageOf(error)}.`, error);
+    : new JournalError('unavailable', `The audit log cannot be used: ${messageOf(error)}.`, error);
 }

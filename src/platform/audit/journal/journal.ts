@@ -243,7 +243,7 @@ export class BlockJournal implements ServerJournal {
 
   get #open() {
     if (this.#opened === undefined || this.#isClosed)
-      throw new JournalError('closed', 'the journal is closed');
+      throw new JournalError('closed', 'the audit log is closed');
     return this.#opened;
   }
   get #appender(): Appender {
@@ -251,7 +251,7 @@ export class BlockJournal implements ServerJournal {
     return this.#open.appender;
   }
   get #head(): Head {
-    return assertDefined(this.#stored, 'head of the journal').head;
+    return assertDefined(this.#stored, 'head of the audit log').head;
   }
 
   /** Numbers the batches that were waiting at the first look. Later ones are left, so that this ends under load. */
@@ -268,7 +268,7 @@ export class BlockJournal implements ServerJournal {
       newest ??= waiting?.[1];
       if (waiting === undefined || newest === undefined || waiting[0] > newest) break;
       if (fruitless > FRUITLESS_RUNS)
-        throw new JournalError('unavailable', 'The journal has too many batches that are not authentic.');
+        throw new JournalError('unavailable', 'The audit log has too many batches that are not authentic.');
       const run = { range: [waiting[0], newest] as const, now: clock.now(), own: appender.own };
       const numbered = await numberBatches(parts, stored, { ...run, alarm: this.#alarm }).catch(
         this.#numberingFailed,

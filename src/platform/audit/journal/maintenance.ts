@@ -49,7 +49,7 @@ export async function replaceLogMacs(parts: LogParts, progress: (blocks: number)
   for (let tries = 0; tries < TRIES && stored === undefined; tries += 1)
     stored = await extendLog(parts, await readHead(parts), { now: 0 });
   if (stored === undefined)
-    throw new Error('another node is writing to the journal: stop all nodes, and start one again');
+    throw new Error('another node is writing to the audit log: stop all nodes, and start one again');
   const { id } = stored.head;
   let [done, reported] = [0, 0];
   for (const segment of await store.segments())

@@ -109,7 +109,7 @@ class Reads implements BatchSource, BlockSource {
   damaged(what: string): JournalError {
     return new JournalError(
       'corrupt',
-      `The journal in the database is damaged: ${what}. Restore the last backup, and find out who can write to the database.`,
+      `The audit log in the database is damaged: ${what}. Restore the last backup, and find out who can write to the database.`,
     );
   }
 }

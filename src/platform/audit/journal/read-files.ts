@@ -51,7 +51,7 @@ export class JournalFiles {
   }
 
   get head(): Head {
-    return assertDefined(this.#found, 'head of the journal').head;
+    return assertDefined(this.#found, 'head of the audit log').head;
   }
 
   /** Returns the entries in order. Rejects with JournalError. */
@@ -100,7 +100,7 @@ export class JournalFiles {
 
   async #refresh(): Promise<void> {
     const unreadable = (cause?: unknown) =>
-      new JournalError('unavailable', `There is no journal in ${this.#folder} that can be read.`, cause);
+      new JournalError('unavailable', `There is no audit log in ${this.#folder} that can be read.`, cause);
     this.#found = await readHeadFile(this.#folder, this.#files).catch((error: unknown) => {
       throw error instanceof JournalError ? error : unreadable(error);
     });

@@ -80,14 +80,14 @@ export async function importLog(parts: LogParts, log: ImportedLog): Promise<void
     const isNewSegment = starts.has(stored.head.size);
     const extended = await extendLog(parts, stored, { events, now, isNewSegment, changes });
     if (extended === undefined)
-      throw new JournalError('unavailable', 'Another process is writing the journal.');
+      throw new JournalError('unavailable', 'Another process is writing the audit log.');
     [stored, events, bytes] = [extended, [], 0];
   };
   for await (const entry of log.entries) {
     if (entry.index < stored.head.size) continue;
     const expected = stored.head.size + events.length;
     if (entry.index !== expected)
-      throw new JournalError('corrupt', `Entry ${expected} is missing from the journal that is imported.`);
+      throw new JournalError('corrupt', `Entry ${expected} is missing from the audit log that is imported.`);
     if (bytes >= CHUNK_BYTES || (bytes > 0 && starts.has(expected))) await flush();
     // Blocks get the times of their events, so that retention continues where it was.
     now = bytes === 0 ? entryTime(entry) : Math.max(now, entryTime(entry));

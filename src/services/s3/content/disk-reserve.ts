@@ -115,4 +115,6 @@ const waitBriefly = (work: Promise<void>): Promise<void> =>
   Promise.race([work, sleep(RECLAIM_WAIT_MS, undefined, { ref: false })]);
 
 const reserveReached = (): Error =>
-  Object.assign(new Error('the rest of the disk is reserved for database and journal'), { code: 'full' });
+  Object.assign(new Error('the rest of the disk is reserved for the database and the audit log'), {
+    code: 'full',
+  });

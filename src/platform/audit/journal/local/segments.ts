@@ -133,8 +133,8 @@ export class SegmentFiles implements BlockSource {
     const place = segment === undefined ? this.#folder : blocksPath(this.#folder, segment);
     return new JournalError(
       'corrupt',
-      `The journal is damaged: ${place}: ${what}. Nothing was changed. Stop the server and run lockholm audit repair, ` +
-        'which can take the damaged entries from a backup. To continue without any events, replace the journal folder with an empty one, and keep it.',
+      `The audit log is damaged: ${place}: ${what}. Nothing was changed. Stop the server and run lockholm audit repair, ` +
+        'which can take the damaged entries from a backup. To continue without any events, replace the folder journal/ with an empty one, and keep it.',
     );
   }
 

@@ -82,7 +82,7 @@ export class Spool {
     }
     const current = this.#current;
     if (current.end >= MAX_BYTES)
-      throw new JournalError('unavailable', 'The journal has too many events that are not numbered.');
+      throw new JournalError('unavailable', 'The audit log has too many events that are not numbered.');
     const frame = encodeFrame({ id: String(id), mac: toBase64(mac) }, data);
     await current.file.write(frame, current.end, data.length <= LONE_BYTES);
     current.end += frame.length;

@@ -184,7 +184,7 @@ class LocalStore implements JournalStore {
 
   extend({ oldMac, head, segment, blocks, taken, refused }: StoreExtension): Promise<boolean> {
     return this.#writes.run(async () => {
-      const before = assertDefined(this.#head, 'head of the journal');
+      const before = assertDefined(this.#head, 'head of the audit log');
       if (Buffer.compare(oldMac, before.mac) !== 0) return false;
       if (this.#isDirty) await this.#rollBack(before);
       this.#isDirty = true;
