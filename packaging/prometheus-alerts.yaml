@@ -9,8 +9,8 @@ groups:
           severity: critical
         annotations:
           summary: Prometheus cannot reach the server.
-          description: If the server has stopped, the last line of its log gives the reason. If it runs, check `admin-listen`, the
-            network, and that the scrape job is named `lockholm`.
+          description: If the server has stopped, the last line of its output gives the reason. If it runs, check `admin-listen`,
+            the network, and that the scrape job is named `lockholm`.
       - alert: LockholmRestarting
         expr: changes(lockholm_start_time_seconds[15m]) > 2 or changes(lockholm_engine_restarts_total[15m]) > 2
         for: 0m
@@ -18,7 +18,8 @@ groups:
           severity: warning
         annotations:
           summary: A process restarted at least three times in 15 minutes.
-          description: Look for `child-restart` in the log. `SIGKILL` there means that the process hung or ran out of memory.
+          description: Look for `child-restart` in the server’s output. `SIGKILL` there means that the process hung or ran out of
+            memory.
       - alert: LockholmServerErrors
         expr: sum by (job, instance) (rate(lockholm_call_errors_total{fault="server"}[5m])) / sum by (job, instance)
           (rate(lockholm_call_duration_seconds_count[5m])) > 0.01
@@ -27,8 +28,8 @@ groups:
           severity: critical
         annotations:
           summary: More than 1% of calls fail through a fault of the server.
-          description: The dashboard shows their operations and error codes, and the log has the cause of each. If engine queues
-            are long, the server is overloaded.
+          description: The dashboard shows their operations and error codes, and the server’s output has the cause of each. If
+            engine queues are long, the server is overloaded.
       - alert: LockholmStarting
         expr: lockholm_problem{kind="Starting"} == 1
         for: 10m
@@ -36,7 +37,7 @@ groups:
           severity: critical
         annotations:
           summary: The server has not finished starting.
-          description: Its log says what it waits for, such as the database. A large init file can also take this long.
+          description: Its output says what it waits for, such as the database. A large init file can also take this long.
       - alert: LockholmDatabaseUnavailable
         expr: lockholm_problem{kind="DatabaseUnavailable"} == 1
         for: 1m
@@ -44,8 +45,8 @@ groups:
           severity: critical
         annotations:
           summary: PostgreSQL does not answer this node, so every call fails.
-          description: "The log has the cause. Check the database, the network and the password. Do not restart the node: it
-            resumes automatically."
+          description: "The server’s output has the cause. Check the database, the network and the password. Do not restart the
+            node: it resumes automatically."
       - alert: LockholmClockOffset
         expr: lockholm_problem{kind="ClockOffset"} == 1
         for: 1m
@@ -60,16 +61,16 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: The journal cannot be written, so every call fails.
-          description: Find the cause in the log. If the disk is full, free some space; the next successful call ends the problem.
-            After an I/O error, repair the disk and restart the server.
+          summary: The audit log cannot be written, so every call fails.
+          description: Find the cause in the server’s output. If the disk is full, free some space; the next successful call ends
+            the problem. After an I/O error, repair the disk and restart the server.
       - alert: LockholmDiskFull
         expr: lockholm_problem{kind="DiskFull"} == 1
         for: 0m
         labels:
           severity: critical
         annotations:
-          summary: The disk under the database or the journal is full.
+          summary: The disk under the database or the audit log is full.
           description: Enlarge the disk, or free at least 8 MiB outside the data folder. The server resumes automatically, and
             nothing that it acknowledged is lost.
       - alert: LockholmEngineUnavailable
@@ -79,8 +80,8 @@ groups:
           severity: critical
         annotations:
           summary: An engine does not answer, so keys cannot be used.
-          description: The server restarts it automatically. If the problem lasts, look for `child-restart` in the log, and check
-            whether the machine has run out of memory.
+          description: The server restarts it automatically. If the problem lasts, look for `child-restart` in the server’s
+            output, and check whether the machine has run out of memory.
       - alert: LockholmSealed
         expr: lockholm_problem{kind="Sealed"} == 1
         for: 2m
@@ -95,7 +96,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: The server started on rows that contradict the journal, so it serves only its operator.
+          summary: The server started on rows that contradict the audit log, so it serves only its operator.
           description: Follow `lockholm recover`, then restart the server.
       - alert: LockholmHandedOver
         expr: lockholm_problem{kind="HandedOver"} == 1
@@ -202,8 +203,9 @@ groups:
           severity: critical
         annotations:
           summary: An attached volume could not be opened again after a restart.
-          description: Look for `cannot be served` in the log. Usually its KMS key is disabled, its key store is disconnected or
-            its grant was revoked. The tenant corrects that or detaches the volume; the server retries every minute.
+          description: Look for `cannot be served` in the server’s output. Usually its KMS key is disabled, its key store is
+            disconnected or its grant was revoked. The tenant corrects that or detaches the volume; the server retries
+            every minute.
       - alert: LockholmCertificateExpired
         expr: lockholm_problem{kind="CertificateExpired"} == 1
         for: 0m
@@ -238,9 +240,9 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Entries were removed from the end of the journal before this start.
+          summary: Entries were removed from the end of the audit log before this start.
           description: If you have the files, stop the server and put them back. Otherwise find out who removed them, and compare
-            the journal with your shipped copy.
+            the audit log with your shipped copy.
       - alert: LockholmJournalTampered
         expr: lockholm_problem{kind="JournalTampered"} == 1
         for: 0m
@@ -266,8 +268,8 @@ groups:
         annotations:
           summary: No checkpoints of the log are signed, so later changes to it could not be detected.
           description: If `lockholm status` shows a full disk or an outage, fix that. Otherwise run `lockholm audit verify`. If
-            the journal or the database was changed or put back, treat it as an intrusion. Restore a backup, or accept
-            the journal as it is with `lockholm recover`.
+            the audit log or the database was changed or put back, treat it as an intrusion. Restore a backup, or accept
+            the audit log as it is with `lockholm recover`.
       - alert: LockholmWitnessDisagrees
         expr: lockholm_problem{kind="WitnessDisagrees"} == 1
         for: 0m
@@ -285,8 +287,8 @@ groups:
           severity: critical
         annotations:
           summary: The backup of a volume or snapshot is more than an hour overdue.
-          description: Look for `not captured` in the log, and check that the repository is fast enough for the blocks that
-            change. The server retries at each `backup-volume-interval`.
+          description: Look for `not captured` in the server’s output, and check that the repository is fast enough for the blocks
+            that change. The server retries at each `backup-volume-interval`.
       - alert: LockholmBackupFailing
         expr: lockholm_problem{kind="BackupFailing"} == 1
         for: 5m
@@ -304,8 +306,8 @@ groups:
           severity: critical
         annotations:
           summary: The state of HSMs, key stores and backups cannot be read, so their problems may be missed.
-          description: If an engine is unavailable, fix that first. Otherwise look in the log for a database error or a row that
-            is not authentic, and check whether the machine is overloaded.
+          description: If an engine is unavailable, fix that first. Otherwise look in the server’s output for a database error or
+            a row that is not authentic, and check whether the machine is overloaded.
       - alert: LockholmExternalKeyStoreFailing
         expr: lockholm_problem{kind="ExternalKeyStoreFailing"} == 1
         for: 20m
@@ -313,8 +315,8 @@ groups:
           severity: warning
         annotations:
           summary: The latest call to the proxy of a connected external key store has failed.
-          description: The log has the endpoint and the cause. Check the network and `xks-allow-list`, and tell the tenant, who
-            runs the proxy.
+          description: The server’s output has the endpoint and the cause. Check the network and `xks-allow-list`, and tell the
+            tenant, who runs the proxy.
       - alert: LockholmHsmUnavailable
         expr: lockholm_problem{kind="HsmUnavailable"} == 1
         for: 10m
@@ -369,9 +371,9 @@ groups:
           severity: warning
         annotations:
           summary: A disk has less than 10% and less than 50 GiB free.
-          description: Enlarge the disk before calls fail. `lockholm admin storage usage` shows what each account holds. The
-            journal grows without limit unless `journal-retention-days` is set. On nodes, raise `store-size` with the
-            disk, and run `lockholm admin reload`.
+          description: Enlarge the disk before calls fail. `lockholm admin storage usage` shows what each account holds. The audit
+            log grows without limit unless `journal-retention-days` is set. On nodes, raise `store-size` with the disk,
+            and run `lockholm admin reload`.
       - alert: LockholmStoreSizeUnknown
         expr: lockholm_problem{kind="StoreSizeUnknown"} == 1
         for: 5m
@@ -415,7 +417,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Calls of an account are throttled to save journal space.
+          summary: Calls of an account are throttled to save space in the audit log.
           description: "`lockholm audit tail --json --event CallsThrottled` shows the callers. Stop the flood, or raise
             `journal-budget` if the calls are wanted."
       - alert: LockholmErasureFailed
@@ -434,7 +436,7 @@ groups:
           severity: warning
         annotations:
           summary: A background job, such as a rotation or a deletion, is failing.
-          description: Look for `job-failed` in the log, and fix the cause. The server retries automatically.
+          description: Look for `job-failed` in the server’s output, and fix the cause. The server retries automatically.
       - alert: LockholmSettingsNotApproved
         expr: lockholm_problem{kind="SettingsNotApproved"} == 1
         for: 15m
@@ -478,7 +480,7 @@ groups:
           severity: warning
         annotations:
           summary: Hashes of expired entries are damaged or missing, so older checkpoints may no longer verify.
-          description: The log names them. Copy them from a restored backup, or begin a new log with `lockholm recover`.
+          description: The server’s output names them. Copy them from a restored backup, or begin a new log with `lockholm recover`.
       - alert: LockholmWitnessFailing
         expr: lockholm_problem{kind="WitnessFailing"} == 1
         for: 15m

@@ -146,7 +146,7 @@ for (const open of [onSqlite, onPostgres])
     });
 
     test('the log, the journal, the status and the metrics show the refusal', async () => {
-      assert.match(server.logged(), /contradict the journal/);
+      assert.match(server.logged(), /contradict the audit log/);
       assert.match((await run(server, 'audit', 'tail', '--event', 'RowsRefused')).stdout, /RowsRefused/);
       assert.match((await run(server, 'status', '--check')).stdout, /put back or removed/);
       const { AdminEndpoint } = await callOperator(server.data, 'GetStatus', {});
@@ -178,7 +178,7 @@ for (const open of [onSqlite, onPostgres])
       await assert.rejects(encrypt(untouched), isRefused);
       await assert.rejects(callOperator(server.data, 'RevokeSessions', {}), OperatorFailure);
       assert.equal((await fetch(`${server.endpoint}/healthz`)).status, 503);
-      assert.match((await run(server, 'custody', 'report')).stdout, /contradict the journal/);
+      assert.match((await run(server, 'custody', 'report')).stdout, /contradict the audit log/);
 
       const { Digest, Rows } = await check(server);
       assert(Rows.some(({ Kind, Table }) => Kind === 'missing' && Table === 'declaration'));

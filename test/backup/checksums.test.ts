@@ -51,7 +51,7 @@ test('a damaged journal file does not displace the points that have its bytes', 
   const bytes = await readFile(file);
   await writeFile(file, bytes.with(-1, ~bytes.readUInt8(bytes.length - 1)));
   t.mock.method(RecentEntries.prototype, 'from', () => undefined);
-  await assert.rejects((await open()).save(true), /journal is damaged.*000000000000/);
+  await assert.rejects((await open()).save(true), /audit log is damaged.*000000000000/);
   await (await open()).save(false);
   await check();
   await writeFile(file, bytes);

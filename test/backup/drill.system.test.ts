@@ -142,5 +142,5 @@ test('a backup whose rows a restored server would refuse fails the drill', async
   await site.use('data', 'second', { refusesRows: true });
   await until(async () => (await site.status()).NewestPoint !== undefined);
   const { stdout, stderr } = await drill('--backup', path('second'));
-  assert.match(stderr, /its rows contradict its journal/, stdout + stderr);
+  assert.match(stderr, /its rows contradict its audit log/, stdout + stderr);
 });

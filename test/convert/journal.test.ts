@@ -175,7 +175,7 @@ test('damage is refused before the database is migrated', async (t) => {
 test('files are not deleted if the journal has not imported any', async (t) => {
   const { folder, convert } = await setUp(t);
   await (await openJournal(folder, { node: NODE })).close();
-  await assert.rejects(convert(), /the files of two journals/);
+  await assert.rejects(convert(), /the files of two audit logs/);
 });
 
 test('files that appear after the conversion add no entry', async (t) => {

@@ -379,7 +379,7 @@ describe('durable jobs', () => {
       const work = runner({ destroy: handler }, { guard: lost });
       await settle(work);
       assert.deepEqual([ran, work.status().clock], [[], 'held']);
-      assert.match(work.status().message ?? '', /journal is empty/);
+      assert.match(work.status().message ?? '', /audit log is empty/);
       await lost.acknowledgeClock(now);
       await settle(work);
       assert.deepEqual(ran, ['key']);

@@ -53,6 +53,7 @@ export const partyNames: Readonly<Record<PartyKind | JointKind, PartyNames>> = {
     'whoever keeps the server’s seal',
     'keeps the seal',
     'keeper of the seal',
+    'seal’s keeper',
     'seal keeper',
     'keeper',
   ),
