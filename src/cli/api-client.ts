@@ -8,7 +8,7 @@ import { compileDecoder } from '../platform/api/json/decode.ts';
 import { compileEncoder } from '../platform/api/json/encode.ts';
 import { parseXml, type XmlNode } from '../platform/api/rest-xml/xml.ts';
 import { parseXmlError, type S3Query, s3Path } from '../platform/bucket/s3-wire.ts';
-import { loadProfile, type Profile, type ProfileOptions } from './api-profile.ts';
+import { caOverrideAdvice, loadProfile, type Profile, type ProfileOptions } from './api-profile.ts';
 import { Failure } from './failure.ts';
 
 const MAX_REPLY_BYTES = 256 * 1024 * 1024;
@@ -115,7 +115,7 @@ export class ApiClient {
   }
 
   async #send(service: string, { method, path, headers, body = '' }: HttpRequest): Promise<ApiReply> {
-    const { endpoint, region, credentials, ca } = this.#profile;
+    const { endpoint, region, credentials, ca, caOverride } = this.#profile;
     const signed = aws4.sign(
       { service, region, method, host: endpoint.host, path, headers: { ...headers }, body },
       credentials,
@@ -135,8 +135,11 @@ export class ApiClient {
         call.on('error', reject).end(body);
       });
     } catch (error) {
+      const advice =
+        caOverrideAdvice(error, caOverride) ??
+        "Check that the server runs, and the profile's endpoint_url and ca_bundle.";
       throw new Failure(
-        `The call to ${endpoint.origin} failed: ${messageOf(error)}. Check that the server runs, and the profile's endpoint_url and ca_bundle.`,
+        `The call to ${endpoint.origin} failed: ${messageOf(error)}. ${advice}`,
         undefined,
         error,
       );

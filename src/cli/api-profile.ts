@@ -6,6 +6,7 @@ import { readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import type { Command } from 'commander';
+import { messageOf } from '../core/errors.ts';
 import { type AwsCredentials, credentialsIn, parseSection } from '../platform/bucket/aws-files.ts';
 import { readFileIfExists } from '../platform/files/durable-file.ts';
 import { Failure } from './failure.ts';
@@ -23,6 +24,8 @@ export interface Profile {
   readonly credentials: AwsCredentials;
   /** The certificates to trust instead of the system's, in PEM. */
   readonly ca: string | undefined;
+  /** The value of AWS_CA_BUNDLE, if `ca` comes from there. */
+  readonly caOverride?: string | undefined;
   /** The verifier key of the server's log, from the join file. */
   readonly logKey?: string;
 }
@@ -63,6 +66,7 @@ export async function loadProfile(
     region,
     credentials: credentialsOf(settings, options.profile),
     ca,
+    caOverride: env.AWS_CA_BUNDLE,
     ...(logKey && { logKey }),
   };
 }
@@ -77,6 +81,15 @@ export async function findServer(options: ProfileOptions, env: ProfileSettings, 
   const bundle = env.AWS_CA_BUNDLE || settings.ca_bundle || (url === local.endpoint_url && local.ca_bundle);
   const ca = bundle ? await readFile(bundle, 'utf8') : undefined;
   return { url, ca, local };
+}
+
+/** Returns advice if `error` is about an untrusted certificate, and AWS_CA_BUNDLE has the value `caOverride`. */
+export function caOverrideAdvice(error: unknown, caOverride: string | undefined): string | undefined {
+  const isUntrusted = /self.signed certificate|unable to (?:verify|get)|certificate signature/.test(
+    messageOf(error),
+  );
+  if (!caOverride || !isUntrusted) return undefined;
+  return `AWS_CA_BUNDLE overrides the profile's ca_bundle, and ${caOverride} lacks this server's CA. Run: unset AWS_CA_BUNDLE`;
 }
 
 /** Returns the paths of the user's config and credentials files. */

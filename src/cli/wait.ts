@@ -6,7 +6,13 @@ import { type Command, Option } from 'commander';
 import { messageOf } from '../core/errors.ts';
 import { retry } from '../core/retry.ts';
 import { addressText } from '../hsm/client/address.ts';
-import { addProfileOptions, findServer, type ProfileOptions, selectProfile } from './api-profile.ts';
+import {
+  addProfileOptions,
+  caOverrideAdvice,
+  findServer,
+  type ProfileOptions,
+  selectProfile,
+} from './api-profile.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
 import { callOperator, OperatorFailure, reportsHold, sealedHint, unreadyReason } from './operator-client.ts';
 import { printJson } from './output.ts';
@@ -82,7 +88,10 @@ async function untilReady(options: Options, configured: string, hasData: boolean
     if (error instanceof OperatorFailure && error.hold) throw error;
     const hint = usesSocket ? '' : await sealedHint(options.data);
     // A call that waits for the database looks like a server that hangs.
-    const reason = (usesSocket && (await unreadyReason(options.data))) || messageOf(error);
+    const reason =
+      (usesSocket && (await unreadyReason(options.data))) ||
+      caOverrideAdvice(error, env.AWS_CA_BUNDLE) ||
+      messageOf(error);
     throw new Failure(`The server at ${endpoint} is not ready after ${seconds} s: ${reason}${hint}`);
   }
 }

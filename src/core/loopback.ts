@@ -1,3 +1,7 @@
 /** Returns whether the host is reachable only from this machine. */
 export const isLoopback = (host: string): boolean =>
   host === 'localhost' || host === '::1' || /^127(?:\.[0-9]{1,3}){3}$/.test(host);
+
+/** Returns whether requests to the URL leave this machine without TLS. */
+export const crossesNetworkInClear = ({ protocol, hostname }: URL): boolean =>
+  protocol !== 'https:' && !isLoopback(hostname) && !['[::1]', '0.0.0.0', '[::]'].includes(hostname);

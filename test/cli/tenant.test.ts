@@ -9,6 +9,7 @@ import { STS } from '@aws-sdk/client-sts';
 import { parseJoinFile } from '../../src/cli/account/join.ts';
 import { ApiClient } from '../../src/cli/api-client.ts';
 import { callOperator } from '../../src/cli/operator-client.ts';
+import { crossesNetworkInClear } from '../../src/core/loopback.ts';
 import * as model from '../../src/core/shapes/lockholm.ts';
 import { verifierKey } from '../../src/core/tlog/note.ts';
 import { joinEffects } from '../../src/operator/accounts/joining.ts';
@@ -64,6 +65,17 @@ test('a file gets neither an existing profile nor the default one, and joining t
     `[lockholm-${shop.account}-root]`,
   ]);
   assert.equal((await stat(path('keys'))).mode & 0o777, 0o600);
+});
+
+test('joining warns of missing TLS only if the server is on another machine', async () => {
+  const { code, stderr } = await joinWith(bank);
+  assert.equal(code, 0);
+  assert.doesNotMatch(stderr, /no TLS/);
+  const urls = ['http://[::1]:1', 'http://localhost', 'https://keys.example', 'http://127.0.0.1.example'];
+  assert.deepEqual(
+    urls.filter((url) => crossesNetworkInClear(new URL(url))),
+    ['http://127.0.0.1.example'],
+  );
 });
 
 test('custodians see an endpoint that the requester chose', () => {

@@ -77,6 +77,14 @@ describe('the last known time in the store', () => {
     assert.equal(await isLockedOn(17, 0, 17), false);
   });
 
+  it('reads an older row that has the sum of the jumps', async () => {
+    const unconfirmed = { seen: START, ahead: 3 * DAY_MS };
+    await overwriteRow(rows, 'setting', 'clock-guard', { doubt: null, known: START, unconfirmed });
+    assert.equal(await guard().trustedTime(START, 0), START - 3 * DAY_MS);
+    await trustedAfter(2, 3, 4);
+    assert.equal(await guard().unconfirmedMs(), 5 * DAY_MS);
+  });
+
   it('forgets none of very many jumps', async () => {
     await trustedAfter(0);
     for (let day = 0; day < 280; day += 4) await trustedAfter(day + 2, day + 3, day + 4);

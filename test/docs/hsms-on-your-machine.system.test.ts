@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { rootCertificates } from 'node:tls';
 import { ApiClient } from '../../src/cli/api-client.ts';
 import { loadProfile } from '../../src/cli/api-profile.ts';
 import { callOperator } from '../../src/cli/operator-client.ts';
@@ -75,6 +76,19 @@ test('the tenant gets a key in HSMs on the machine that it added, which then can
     (await tenant()).call(own, 'RemoveHsmMachine', { MachineId }),
     /Delete its HSMs first/,
   );
+});
+
+test('doctor notes that the backup of the server lacks these keys', async () => {
+  const output = await shell('lockholm doctor --config server.yaml --data server || true');
+  assert.match(output, /NOTE hsm-backup: No backup of this server has the keys .* cluster-/s);
+  await shell(output.match(/lockholm hsm backup .*/)?.[0] ?? assert.fail(output));
+});
+
+test('a certificate error names AWS_CA_BUNDLE if that overrides the profile', async () => {
+  const AWS_CA_BUNDLE = path('other-ca.pem');
+  await writeFile(AWS_CA_BUNDLE, rootCertificates[0] ?? '');
+  const api = new ApiClient(await loadProfile({ data, profile: 'shop' }, { ...env, AWS_CA_BUNDLE }));
+  await assert.rejects(api.call(kms, 'ListKeys', {}), /other-ca\.pem lacks .* unset AWS_CA_BUNDLE$/);
 });
 
 test('the key works after a rotation of the domain key and a restart of the server', async () => {

@@ -42,7 +42,7 @@ export function ImportDialog({
   const fileError =
     file &&
     (file.size < min || file.size > max) &&
-    `This file has ${file.size} bytes. It must contain ${text}.`;
+    `This file has ${file.size} ${file.size === 1 ? 'byte' : 'bytes'}. It must contain ${text}.`;
   const isPeriodValid = !expires || (Number(days) >= 1 && Number(days) <= 365);
   const parameters = { KeyId, WrappingAlgorithm: wrappingFor(KeySpec), WrappingKeySpec: 'RSA_4096' } as const;
   const request: ImportKeyMaterialRequest = {

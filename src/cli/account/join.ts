@@ -1,6 +1,7 @@
 import { writeFile } from 'node:fs/promises';
 import { type Command, Option } from 'commander';
 import { createIdentity, decryptWithIdentities, recipientOf } from '../../core/age.ts';
+import { crossesNetworkInClear } from '../../core/loopback.ts';
 import { schemaProblems } from '../../core/schema.ts';
 import * as model from '../../core/shapes/lockholm.ts';
 import { openCheckpoint } from '../../core/tlog/checkpoint.ts';
@@ -72,7 +73,8 @@ async function join(path: string, options: Options): Promise<void> {
   await checkServer(file);
   const profiles = await saveProfiles(file, options.profile);
   const { account, endpoint, region, logKey } = file;
-  if (endpoint.startsWith('http:')) printNotice(`${endpoint} has no TLS: the network sees your data.`);
+  if (crossesNetworkInClear(new URL(endpoint)))
+    printNotice(`${endpoint} has no TLS: the network sees your data.`);
   for (const name of [
     'AWS_ENDPOINT_URL',
     'AWS_REGION',

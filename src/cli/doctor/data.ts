@@ -3,12 +3,13 @@ import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { readLastDrill } from '../../backup/drill-record.ts';
 import { DAY_MS } from '../../core/clock.ts';
+import { namesOf } from '../../custody/report/party-names.ts';
 import { isBucketUrl } from '../../platform/bucket/settings.ts';
 import { isInMemory, shareDisk } from '../../platform/files/disks.ts';
 import { openingSlots, otherSeals, type SealState } from '../../seal/state.ts';
 import type { Settings } from '../../settings/settings.ts';
 import { quoteForShell } from '../output.ts';
-import { type Check, type Checkup, note, problem } from './check.ts';
+import { type Check, type Checkup, needsServer, note, problem } from './check.ts';
 
 const DRILL_DAYS = 90;
 
@@ -88,6 +89,21 @@ const backup: Check = ({ settings: { backup: path, data, store }, set }) => {
   return store === null && shareDisk(path, data) && problem(`${path} is on the same disk as the data.`, mend);
 };
 
+const hsmBackup: Check = (checkup) => {
+  if (checkup.status === undefined) return needsServer(checkup);
+  const ids = checkup.status.HsmClusters.filter(({ Elsewhere }) => Elsewhere).map(
+    ({ ClusterId }) => ClusterId,
+  );
+  return (
+    ids.length > 0 &&
+    note(
+      `No backup of this server has the keys in HSMs on other machines, such as those of tenants: ${namesOf(ids)}. ` +
+        'The owners of those machines must copy their folder hsm-backups. To write a new backup there:',
+      checkup.command('hsm', 'backup'),
+    )
+  );
+};
+
 const drill: Check = async ({ settings, seals, command }) => {
   const last = await readLastDrill(settings.data);
   const again = (reason: string) => problem(reason, command('backup', 'drill'));
@@ -114,4 +130,11 @@ const dataFolder: Check = ({ settings: { data, store }, set }) => {
   ];
 };
 
-export const dataChecks = { data: dataFolder, seal, 'seal-copy': sealCopy, backup, drill };
+export const dataChecks = {
+  data: dataFolder,
+  seal,
+  'seal-copy': sealCopy,
+  backup,
+  'hsm-backup': hsmBackup,
+  drill,
+};

@@ -4,6 +4,7 @@ import { ApiClient } from '../api-client.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { readInput } from '../hsm/files.ts';
 import { parsePath } from '../path-argument.ts';
+import { readableSize } from '../progress.ts';
 import { addTaskOptions, finishTask, type TaskOptions } from '../task.ts';
 import { type AccessOptions, addAccessOptions, applyAccess } from './access.ts';
 import { parseAlias } from './alias.ts';
@@ -25,7 +26,7 @@ async function importKey(alias: string, file: string, options: TaskOptions & Acc
   const material = await readInput(file);
   if (material.length !== KEY_SIZE)
     throw new Failure(
-      `${file} has ${material.length} bytes, but key material is ${KEY_SIZE} raw bytes. Decode it if it is hexadecimal or base64.`,
+      `${file} has ${readableSize(material.length)}, but key material is ${KEY_SIZE} raw bytes. Decode it if it is hexadecimal or base64.`,
       EXIT_USAGE,
     );
   const api = await ApiClient.open(options);

@@ -1,6 +1,6 @@
 /** The two calls that import key material into KMS. */
 import { assertDefined } from '../../core/ids.ts';
-import { isLoopback } from '../../core/loopback.ts';
+import { crossesNetworkInClear } from '../../core/loopback.ts';
 import * as kms from '../../core/shapes/kms.ts';
 import type { ApiClient } from '../api-client.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
@@ -11,8 +11,7 @@ export const WRAPPING = 'RSA_AES_KEY_WRAP_SHA_256';
 
 /** Throws a Failure for plain HTTP beyond loopback. Only the connection authenticates a wrapping key. */
 export function requireAuthenticServer({ endpoint }: ApiClient): void {
-  const host = endpoint.hostname.replace(/^\[|\]$/g, '');
-  if (endpoint.protocol === 'https:' || isLoopback(host) || ['0.0.0.0', '::'].includes(host)) return;
+  if (!crossesNetworkInClear(endpoint)) return;
   throw new Failure(
     `${endpoint.origin} uses plain HTTP, so an attacker on the network could replace the wrapping key and read your key material. ` +
       'Set --endpoint-url to an https:// address of the server, or to an SSH tunnel on 127.0.0.1.',

@@ -32,8 +32,11 @@ export interface ClockDoubt {
 type Unconfirmed = Required<Pick<ClockDoubt, 'seen' | 'ahead'>>;
 
 interface GuardRow {
-  /** Oldest first. They are kept apart, so that a lock is delayed only by those after its beginning. */
-  readonly unconfirmed?: readonly Unconfirmed[];
+  /**
+   * Oldest first. They are kept apart, so that a lock is delayed only by those after its beginning. An older row has
+   * their sum as one jump.
+   */
+  readonly unconfirmed?: readonly Unconfirmed[] | Unconfirmed;
   readonly doubt: ClockDoubt | null;
   /** The last reading, updated hourly; 0 if there is none. */
   readonly known: number;
@@ -62,7 +65,7 @@ function advance(doubt: ClockDoubt, row: GuardRow, now: number): Omit<GuardRow, 
   const isCorrected = aheadOf(next) <= DAY_MS || now - next.known <= DAY_MS;
   if (isCorrected) return { doubt: null };
   if (now < pausedUntil(next) || needsOperator(next)) return { doubt: next };
-  const jumps = [...(row.unconfirmed ?? []), { seen: next.seen, ahead: aheadOf(next) }];
+  const jumps = [row.unconfirmed ?? [], { seen: next.seen, ahead: aheadOf(next) }].flat();
   return { doubt: null, unconfirmed: joinOldest(jumps) };
 }
 
@@ -73,8 +76,8 @@ function joinOldest(jumps: readonly Unconfirmed[]): readonly Unconfirmed[] {
   return [{ seen: Math.max(first.seen, second.seen), ahead: first.ahead + second.ahead }, ...later];
 }
 
-const sumAfter = (since: number, jumps: readonly Unconfirmed[] = []): number =>
-  jumps.reduce((sum, { seen, ahead }) => (since < seen ? sum + ahead : sum), 0);
+const sumAfter = (since: number, jumps: GuardRow['unconfirmed'] = []): number =>
+  [jumps].flat().reduce((sum, { seen, ahead }) => (since < seen ? sum + ahead : sum), 0);
 
 export interface ClockGuardOptions {
   readonly rows: Rows;
