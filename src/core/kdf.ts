@@ -69,15 +69,23 @@ export function derive(key: KeyObject, label: Label, context: Uint8Array): Buffe
   return createHmac('sha256', key).update(label.input).digest();
 }
 
+/** A label is nearly always used with the same sizes. */
+const lastLabels = new Map<KdfLabel, Label & { readonly blocks: number }>();
+
 /** Returns `blocks` times 32 bytes, which the caller erases. */
 export function deriveBlocks(key: Uint8Array, label: KdfLabel, context: Uint8Array, blocks: number): Buffer {
-  const { input, contextAt } = kdfLabel(label, context.length, blocks);
+  let known = lastLabels.get(label);
+  if (known?.contextSize !== context.length || known.blocks !== blocks) {
+    known = { ...kdfLabel(label, context.length, blocks), blocks };
+    lastLabels.set(label, known);
+  }
+  const { input, contextAt } = known;
   input.set(context, contextAt);
   const out = Buffer.allocUnsafe(blocks * DERIVED_SIZE);
   for (let i = 0; i < blocks; i++) {
     input.writeUInt32BE(i + 1);
     const block = createHmac('sha256', key).update(input).digest();
-    block.copy(out, i * DERIVED_SIZE);
+    out.set(block, i * DERIVED_SIZE);
     block.fill(0);
   }
   return out;

@@ -304,6 +304,7 @@ export class Pipeline {
     { head, requestId, route, stream }: Request,
     { caller, region, account, signature }: Authenticated,
   ): PipelineCall {
+    const { sourceIp, tlsVersion } = this.#parts.clientOf(head);
     const facts = {
       bound: route.bound,
       requestId,
@@ -311,7 +312,8 @@ export class Pipeline {
       region,
       caller,
       account,
-      ...this.#parts.clientOf(head),
+      sourceIp,
+      tlsVersion,
       userAgent: head.get('user-agent') ?? '',
       referer: head.get('referer'),
       replaces: head.get('x-lockholm-replaces'),

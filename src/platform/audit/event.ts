@@ -45,8 +45,9 @@ const factsToKeep = (
   account: facts.account,
   shared: facts.shared,
   errorCode: facts.errorCode,
-  uses: facts.uses,
-  resources: facts.resources,
+  // An array that was filled by `push` has space for 17 items.
+  uses: facts.uses.slice(),
+  resources: facts.resources.slice(),
   additionalEventData: facts.additionalEventData,
   region: facts.region,
   readOnly: facts.readOnly,

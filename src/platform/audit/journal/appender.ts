@@ -119,13 +119,9 @@ export class Appender {
     const header = writer.begin(size);
     let isSent = false;
     try {
-      const data = encodeBatch(header, events, this.#parts.store.compressesBatches);
+      const { data, decoded } = encodeBatch(header, events, this.#parts.store.compressesBatches);
       const mac = batchMac(writer.name, writer.key, data);
-      this.own.set(data, {
-        header,
-        events,
-        bytes: events.reduce((sum, event) => sum + recordSize(event), 0),
-      });
+      this.own.set(data, decoded);
       isSent = true;
       const result = await send({ data, mac });
       writer.settle(header.number, 'stored');

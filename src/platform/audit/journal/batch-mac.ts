@@ -11,8 +11,12 @@ const NAME_SIZE = 16;
 const MAC_SIZE = NAME_SIZE + 32;
 
 /** Returns the writer's name, followed by the HMAC. */
-export const batchMac = (writer: string, key: KeyObject, data: Uint8Array): Buffer =>
-  Buffer.concat([Buffer.from(writer, 'latin1'), createHmac('sha256', key).update(data).digest()]);
+export function batchMac(writer: string, key: KeyObject, data: Uint8Array): Buffer {
+  // It lives as long as its batch, so it is not from Node's pool either (format.ts, `encodeBatch`).
+  const mac = Buffer.alloc(MAC_SIZE);
+  mac.write(writer + createHmac('sha256', key).update(data).digest('binary'), 'latin1');
+  return mac;
+}
 
 /** Returns a writer's key for the journal `id`. During a rotation of the seal, its former key follows. */
 export const writerKeys = (authenticator: LogAuthenticator, id: string, writer: string) =>

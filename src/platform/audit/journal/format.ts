@@ -101,14 +101,24 @@ export interface DecodedBatch {
   readonly bytes: number;
 }
 
-/** Throws RangeError if the events do not fit. */
-export function encodeBatch(header: BatchHeader, events: readonly LogRecord[], compresses: boolean): Buffer {
+/**
+ * Returns a batch, and what `decodeBatch` would return for it, but with the facts of its events. Throws RangeError if the
+ * events do not fit.
+ *
+ * Both stay in memory until the batch is numbered, and V8 collects the whole heap whenever 32 MiB of buffers have lived
+ * that long. So they share their bytes, and these are not from Node's pool, of which a view keeps 64 KiB alive.
+ */
+export function encodeBatch(header: BatchHeader, events: readonly LogRecord[], compresses: boolean) {
   const text = JSON.stringify(header);
-  const bytes = packRecords(events, 4 + text.length);
+  const start = 4 + text.length;
+  const size = events.reduce((sum, event) => sum + recordSize(event), start);
   // Compression can enlarge its input a little.
-  if (bytes.length > BATCH_MAX - MIB) throw new RangeError('the events of one call have at most 63 MiB');
+  if (size > BATCH_MAX - MIB) throw new RangeError('the events of one call have at most 63 MiB');
+  const bytes = Buffer.allocUnsafeSlow(size);
+  packRecords(events, bytes, start);
   bytes.write(text, bytes.writeUInt32BE(text.length), 'latin1');
-  return compresses && bytes.length >= COMPRESS_FROM ? zstdCompressSync(bytes, FASTEST) : bytes;
+  const decoded: DecodedBatch = { header, events: unpackRecords(bytes, start, events), bytes: size };
+  return { decoded, data: compresses && size >= COMPRESS_FROM ? zstdCompressSync(bytes, FASTEST) : bytes };
 }
 
 /** The MAC MUST have been verified. */
@@ -122,16 +132,18 @@ export function decodeBatch(data: Uint8Array): DecodedBatch {
   return { header, events: unpackRecords(bytes, end), bytes: bytes.length };
 }
 
+const scratch = Buffer.allocUnsafeSlow(BLOCK_MAX);
+
+/** Throws RangeError if the events have more than BLOCK_MAX bytes. */
 export const encodeBlock = (events: readonly LogRecord[]): Buffer =>
-  zstdCompressSync(packRecords(events, 0), FASTEST);
+  zstdCompressSync(scratch.subarray(0, packRecords(events, scratch, 0)), FASTEST);
 
 /** The digest MUST have been verified. */
 export const decodeBlock = (data: Uint8Array): LogRecord[] =>
   unpackRecords(zstdDecompressSync(data, { maxOutputLength: BLOCK_MAX }), 0);
 
-/** Leaves `start` bytes for the caller to fill. */
-function packRecords(events: readonly LogRecord[], start: number): Buffer {
-  const bytes = Buffer.allocUnsafe(events.reduce((size, event) => size + recordSize(event), start));
+/** Writes the events from `start` on, and returns their end. */
+function packRecords(events: readonly LogRecord[], bytes: Buffer, start: number): number {
   let at = start;
   for (const { envelope, body } of events) {
     at = bytes.writeUInt32BE(body.length, bytes.writeUInt32BE(envelope.length, at));
@@ -139,16 +151,23 @@ function packRecords(events: readonly LogRecord[], start: number): Buffer {
     bytes.set(body, at + envelope.length);
     at += envelope.length + body.length;
   }
-  return bytes;
+  return at;
 }
 
-function unpackRecords(bytes: Buffer, start: number): LogRecord[] {
+/** `originals` are the events that were packed, if this process still has them. */
+function unpackRecords(bytes: Buffer, start: number, originals?: readonly LogRecord[]): LogRecord[] {
   const records: LogRecord[] = [];
   for (let at = start; at < bytes.length; ) {
     const bodyAt = at + RECORD_HEAD + bytes.readUInt32BE(at);
     const end = bodyAt + bytes.readUInt32BE(at + 4);
     const envelope = bytes.subarray(at + RECORD_HEAD, bodyAt);
-    records.push({ id: eventId(envelope), envelope, body: bytes.subarray(bodyAt, end) });
+    const body = bytes.subarray(bodyAt, end);
+    const original = originals?.[records.length];
+    records.push(
+      original?.facts
+        ? { id: original.id, envelope, body, facts: original.facts }
+        : { id: eventId(envelope), envelope, body },
+    );
     at = end;
   }
   return records;

@@ -9,13 +9,15 @@ import { type LogRecord, recordSize } from './format.ts';
 
 const KEEP_MS = 2500;
 const KEEP_BYTES = 32 * MIB;
+/** The most entries that one call returns. */
+const STEP = 256;
 
 /** Lockholm's own events never have `facts`. */
 type RecentEntry = JournalEntry & { readonly facts: EntryFacts | undefined };
 
 interface Run {
   readonly first: number;
-  readonly entries: readonly RecentEntry[];
+  readonly events: readonly LogRecord[];
   readonly bytes: number;
   readonly time: number;
 }
@@ -25,16 +27,8 @@ export class RecentEntries {
   #bytes = 0;
 
   add(first: number, events: readonly LogRecord[]): void {
-    // Readers need members of Lockholm's own events that only their encoded form has.
-    const entries = events.map(({ id, envelope, body, facts }, i) => ({
-      id,
-      envelope,
-      body,
-      index: first + i,
-      facts: facts?.type === 'LockholmEvent' ? undefined : facts,
-    }));
     const bytes = events.reduce((sum, event) => sum + recordSize(event), 0);
-    this.#runs.push({ first, entries, bytes, time: performance.now() });
+    this.#runs.push({ first, events, bytes, time: performance.now() });
     this.#bytes += bytes;
     this.evict();
   }
@@ -42,7 +36,16 @@ export class RecentEntries {
   /** Returns consecutive entries that begin at `index`, or undefined if that entry is not in memory. */
   from(index: number): readonly RecentEntry[] | undefined {
     const run = this.#runs.findLast(({ first }) => first <= index);
-    return run && index < run.first + run.entries.length ? run.entries.slice(index - run.first) : undefined;
+    if (run === undefined || index >= run.first + run.events.length) return undefined;
+    const start = index - run.first;
+    return run.events.slice(start, start + STEP).map(({ id, envelope, body, facts }, i) => ({
+      id,
+      envelope,
+      body,
+      index: index + i,
+      // Readers need members of Lockholm's own events that only their encoded form has.
+      facts: facts?.type === 'LockholmEvent' ? undefined : facts,
+    }));
   }
 
   evict(): void {

@@ -22,8 +22,10 @@ export class Writer {
   #next = 0;
   #stored = 0;
   #lastUse = performance.now();
-  /** Maps the numbers that may still arrive to the time until which they may. */
-  readonly #open = new Map<number, number>();
+  /** The numbers that may still arrive. */
+  readonly #open = new Set<number>();
+  /** Maps those of them whose outcome is unknown to the time until which they may. */
+  readonly #unknown = new Map<number, number>();
 
   /** The head may forget an idle writer, so it MUST then be replaced. */
   get isIdle(): boolean {
@@ -37,15 +39,18 @@ export class Writer {
 
   /** Returns the header of the next batch. The caller MUST call `settle` with its number. */
   begin(base: number): BatchHeader {
-    const now = performance.now();
-    for (const [number, until] of this.#open) if (until < now) this.#open.delete(number);
-    const [number, open] = [this.#next++, [...this.#open.keys()]];
-    this.#open.set(number, Number.POSITIVE_INFINITY);
+    for (const [number, until] of this.#unknown)
+      if (until < performance.now()) {
+        this.#unknown.delete(number);
+        this.#open.delete(number);
+      }
+    const [number, open] = [this.#next++, [...this.#open]];
+    this.#open.add(number);
     return { v: 1, writer: this.name, number, stored: this.#stored, open, base };
   }
 
   settle(number: number, outcome: Outcome): void {
-    if (outcome === 'unknown') this.#open.set(number, performance.now() + HOUR_MS);
+    if (outcome === 'unknown') this.#unknown.set(number, performance.now() + HOUR_MS);
     else this.#open.delete(number);
     if (outcome !== 'stored') return;
     this.#stored += 1;

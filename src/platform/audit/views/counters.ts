@@ -1,9 +1,10 @@
 /** Derives from the journal which engine sessions are open, and the last number of each key material in them. */
+import { MIB, memoize } from '../../../core/lru-cache.ts';
 import type { Reducer } from '../follower/fold.ts';
 import { counterEventOf } from './counter-events.ts';
 
 /** The sessions of HSMs have other names, and the journal neither opens nor closes them. */
-const isEngineSession = (session: string): boolean => /^[0-9a-f]{32}$/.test(session);
+const isEngineSession = memoize(MIB, (session) => /^[0-9a-f]{32}$/.test(session));
 
 /**
  * The names of the empty topic are the open sessions. Each has the node whose engine it is. A use opens its session

@@ -20,7 +20,7 @@ const LENGTH_SIZE = 4;
 export function encodeObjectBinding({ bucket, key, version, generation }: ObjectBinding): Buffer {
   const texts = [bucket, key, version];
   const size = texts.reduce((sum, text) => sum + LENGTH_SIZE + Buffer.byteLength(text), 0);
-  const out = Buffer.alloc(size + LENGTH_SIZE + generation.length);
+  const out = Buffer.allocUnsafe(size + LENGTH_SIZE + generation.length);
   let at = 0;
   for (const text of texts) {
     const length = out.write(text, at + LENGTH_SIZE);

@@ -25,6 +25,7 @@ export interface Manifest {
   readonly checksum?: Checksum;
 }
 
+const utf8 = new TextDecoder('utf-8', { fatal: true });
 const VERSION = 1;
 const MD5 = /^[0-9a-f]{32}$/;
 const ALGORITHM = /^[a-z0-9]{1,16}$/;
@@ -38,7 +39,7 @@ export const encodeManifest = ({ checksum, md5, size }: Manifest): Buffer =>
 export function parseManifest(bytes: Uint8Array): Manifest | undefined {
   let value: unknown;
   try {
-    value = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes));
+    value = JSON.parse(utf8.decode(bytes));
   } catch {
     return undefined;
   }

@@ -64,6 +64,7 @@ export class ObjectKeys {
   readonly #roots: S3Roots;
   readonly #kms: DataKeys;
   readonly #shared = new SharedDataKeys();
+  readonly #unwrapping = new Map<string, PromiseWithResolvers<Uint8Array>[]>();
   /** Keyed by the wrapped key. */
   readonly #bucketKeys = new LruCache<BucketKey>({ bytes: 2 * MIB, sizeOf: () => BUCKET_KEY_BYTES });
 
@@ -112,11 +113,10 @@ export class ObjectKeys {
     context: EncryptionContext,
     call: CallFacts,
   ): Promise<ObjectKey> {
-    const wrapped = Buffer.from(wrap.dataKey, 'base64');
     const dataKey =
       wrap.by === 's3-root'
-        ? await this.#roots.unwrap(account, wrapped, context)
-        : await this.#kms.unwrap(call, wrap.keyArn, wrapped, context);
+        ? await this.#unwrapTogether(account, wrap.dataKey, context)
+        : await this.#kms.unwrap(call, wrap.keyArn, Buffer.from(wrap.dataKey, 'base64'), context);
     const key = ObjectKey.unwrap(dataKey, Buffer.from(wrap.objectKey, 'base64'), binding);
     dataKey.fill(0);
     if (key === undefined) throw altered(binding.generation, 'its wrapped key is not authentic');
@@ -147,6 +147,30 @@ export class ObjectKeys {
   /** Empties the cache. The change feed does not say which key a deleted bucket had. */
   releaseAll(): void {
     this.#bucketKeys.clear();
+  }
+
+  /**
+   * Returns a copy of a data key under the S3 root, which the caller erases. Clients read the ranges of an object, and
+   * objects that were written together, at the same time. Such reads share one call of the engine. Nothing is kept
+   * after its answer. Keys under KMS are never shared, because KMS authorises and logs each read.
+   */
+  #unwrapTogether(account: AccountId, wrapped: string, context: EncryptionContext): Promise<Uint8Array> {
+    const name = `${account} ${wrapped} ${JSON.stringify(context)}`;
+    const waiting = this.#unwrapping.getOrInsertComputed(name, () => []);
+    const own = Promise.withResolvers<Uint8Array>();
+    if (waiting.push(own) > 1) return own.promise;
+    this.#roots.unwrap(account, Buffer.from(wrapped, 'base64'), context).then(
+      (plaintext) => {
+        this.#unwrapping.delete(name);
+        for (const { resolve } of waiting) resolve(Buffer.from(plaintext));
+        plaintext.fill(0);
+      },
+      (error: unknown) => {
+        this.#unwrapping.delete(name);
+        for (const { reject } of waiting) reject(error);
+      },
+    );
+    return own.promise;
   }
 
   #cache(wrapped: string, plaintext: Uint8Array): BucketKey {

@@ -61,6 +61,7 @@ export interface WrappedDataKey {
 /** Has the engine generate and unwrap data keys under the S3 roots of accounts. */
 export class S3Roots {
   readonly #parts: S3RootParts;
+  readonly #encoded = new WeakMap<Stored<S3Root>, ReturnType<typeof bound>>();
 
   constructor(parts: S3RootParts) {
     this.#parts = parts;
@@ -69,8 +70,10 @@ export class S3Roots {
   /** Generates a 32-byte data key, which the caller erases. */
   async generate(account: AccountId, context: EncryptionContext): Promise<WrappedDataKey> {
     const root = this.#peek(account) ?? (await this.#get(account)) ?? (await this.#create(account));
+    const { binding, token } = this.#encoded.getOrInsertComputed(root, bound);
     return this.#parts.engine.call('generateS3DataKey', {
-      ...bound(root),
+      binding,
+      token,
       context: canonicalContext(context),
     });
   }
@@ -81,7 +84,8 @@ export class S3Roots {
       this.#peek(account) ?? (await this.#get(account)),
       'account without an S3 root',
     );
-    const request = { ...bound(root), wrapped, context: canonicalContext(context) };
+    const { binding, token } = this.#encoded.getOrInsertComputed(root, bound);
+    const request = { binding, token, wrapped, context: canonicalContext(context) };
     return (await this.#parts.engine.call('unwrapS3DataKey', request)).plaintext;
   }
 
@@ -106,7 +110,8 @@ export class S3Roots {
   }
 }
 
+/** The bytes are kept as long as the row, so they are copied out of Node's pool. */
 const bound = ({ id, value }: Stored<S3Root>) => ({
-  binding: encodeBinding(s3RootBinding(assertDefined(parseAccountId(id), 'account'), value)),
-  token: Buffer.from(value.token, 'base64'),
+  binding: new Uint8Array(encodeBinding(s3RootBinding(assertDefined(parseAccountId(id), 'account'), value))),
+  token: new Uint8Array(Buffer.from(value.token, 'base64')),
 });

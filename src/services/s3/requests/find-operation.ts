@@ -105,7 +105,7 @@ const notAllowed = (method: string): RestXmlError =>
  * could change the meaning of the request.
  */
 export function checkSupported(row: S3Operation, { head }: Pick<S3Request, 'head'>): void {
-  const supported = { ...commonHeaders, ...row.headers };
+  const supported = headersOf.getOrInsertComputed(row, () => ({ ...commonHeaders, ...row.headers }));
   for (const [i, name] of head.names.entries()) {
     if (!name.startsWith('x-amz-') && (row.readOnly || !CONDITIONS.includes(name))) continue;
     const value = head.values[i] ?? '';
@@ -117,6 +117,8 @@ export function checkSupported(row: S3Operation, { head }: Pick<S3Request, 'head
     throw notImplemented(name in supported ? `${name}: ${value}` : name);
   }
 }
+
+const headersOf = new WeakMap<S3Operation, NonNullable<S3Operation['headers']>>();
 
 const ACL = 'x-amz-acl';
 /** These headers describe the whole object, so they belong in CreateMultipartUpload and not on a part. */
