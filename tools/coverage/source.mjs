@@ -13,6 +13,7 @@ export const criticalFolders = [
   'src/log',
   'src/operator/custodians',
   'src/orders',
+  'src/platform/audit',
   'src/platform/auth',
   'src/platform/database',
   'src/seal',
