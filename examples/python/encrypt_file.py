@@ -4,7 +4,7 @@
     python encrypt_file.py decrypt alias/files report.pdf.enc report.pdf purpose=archive
 
 The last arguments are the encryption context: not secret, bound to the data key, wanted again to decrypt.
-The format is described in docs/use/encrypt-a-file.md; ../typescript reads and writes the same.
+The format is described in examples/formats.md; ../typescript reads and writes the same.
 """
 
 import os

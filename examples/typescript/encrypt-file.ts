@@ -5,7 +5,7 @@
  *   node encrypt-file.ts decrypt alias/files report.pdf.enc report.pdf purpose=archive
  *
  * The last arguments are the encryption context: not secret, bound to the data key, required again to decrypt.
- * The format is described in docs/use/encrypt-a-file.md; ../python reads and writes the same.
+ * The format is described in examples/formats.md; ../python reads and writes the same.
  */
 import { createCipheriv, createDecipheriv, createSecretKey, type KeyObject, randomUUID } from 'node:crypto';
 import { type FileHandle, open, rename, rm } from 'node:fs/promises';

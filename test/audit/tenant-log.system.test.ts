@@ -98,7 +98,7 @@ test('the commands of docs/use/log.md work without the data folder', async () =>
     assert.equal(stderr, '', line);
     outputs.push(stdout);
   }
-  const [events = '', tail = '', who = '', marked = ''] = outputs;
+  const [tail = '', who = '', events = '', marked = ''] = outputs;
   const records = JSON.parse(events).Events.map((each: { CloudTrailEvent: string }) =>
     JSON.parse(each.CloudTrailEvent),
   );

@@ -16,9 +16,10 @@ after(() => server.stop());
 
 test('the commands of docs/use/iam.md do what the page says', { timeout: 300_000 }, async () => {
   const blocks = shellBlocks('docs/use/iam.md');
-  assert.equal(blocks.length, 5);
+  assert.equal(blocks.length, 4);
+  const lastUsed = 'aws iam get-access-key-last-used --access-key-id "$(cut -f1 web-shop.key)"';
   const options = { cwd: server.data, env: clientEnvironment(server) };
-  const { code, stdout, stderr } = await runShell(blocks.join('\n'), options);
+  const { code, stdout, stderr } = await runShell([...blocks, lastUsed].join('\n'), options);
   assert.equal(code, 0, stderr);
   assert.match(stderr, /AccessDeniedException/);
   assert.match(stdout, /refused, as it should be\n/);

@@ -4,7 +4,7 @@ import { copyFile, mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { clientEnvironment } from '../clients/environment.ts';
+import { clientEnvironment, root } from '../clients/environment.ts';
 import { runShell, shellBlocks } from '../support/documents.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startServer, type TestServer } from '../support/server.ts';
@@ -22,7 +22,7 @@ after(async () => {
   await rm(folder, { recursive: true, force: true });
 });
 
-test('every command on the page works', { timeout: 240_000 }, async () => {
+test('every command on the page and in its example works', { timeout: 240_000 }, async () => {
   await mkdir(join(folder, 'data'));
   for (const name of ['credentials', 'config'] as const) {
     const from = name === 'config' ? server.configFile : server.credentialsFile;
@@ -30,7 +30,8 @@ test('every command on the page works', { timeout: 240_000 }, async () => {
   }
   const { PATH = '' } = clientEnvironment(server);
   const env = { PATH, HOME: folder, AWS_EC2_METADATA_DISABLED: 'true' };
-  const outcome = await runShell(shellBlocks('docs/use/s3.md').join('\n'), { cwd: folder, env });
+  const script = [...shellBlocks('docs/use/s3.md'), `'${join(root, 'examples/s3/features.sh')}'`];
+  const outcome = await runShell(script.join('\n'), { cwd: folder, env });
   assert.equal(outcome.code, 0, `${outcome.stdout}\n${outcome.stderr}`);
   for (const expected of [
     /^for your eyes\nAES256\n/m,
@@ -38,7 +39,7 @@ test('every command on the page works', { timeout: 240_000 }, async () => {
     /^not readable now\nfor your eyes\n/m,
     /"SSEAlgorithm": "aws:kms"/,
     /^arn:aws:kms:us-east-1:000000000000:key\/[0-9a-f-]+$/m,
-    /remove_bucket: reports/,
+    /remove_bucket: features-/,
   ]) {
     assert.match(outcome.stdout, expected);
   }

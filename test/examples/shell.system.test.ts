@@ -36,7 +36,7 @@ const openKeys = async (file: Buffer): Promise<Buffer> => {
   return Buffer.from(Plaintext ?? []);
 };
 
-test('the format is what docs/use/encrypt-a-file.md says', async () => {
+test('the format is what examples/formats.md says', async () => {
   const plaintext = Buffer.from('line\nline\0 and no end');
   const file = readFileSync(await workshop.encrypt(shellProgram, workshop.write(plaintext)));
   const keys = await openKeys(file);
