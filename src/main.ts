@@ -178,7 +178,8 @@ async function programFor(words: readonly string[]): Promise<Command> {
   return program;
 }
 
-const program = await programFor(argv.slice(2));
+/** tools/generate-commands.ts reads the tree of commands from this. */
+export const program = await programFor(argv.slice(2));
 resolveDataFolders(program, (given) => settingsFor(given).data);
 resolveAccountNames(program);
 process.exitCode = await runProgram(program, argv, env);

@@ -1,6 +1,6 @@
 /**
  * Every setting of the server, as rows of one table. The flags of `lockholm serve`, the environment variables and the
- * keys of the YAML file come from it. A test compares it with the table in docs/operate/operating.md.
+ * keys of the YAML file come from it. `npm run generate` writes docs/reference/settings.md from it.
  */
 
 import { levels } from '../core/log.ts';
@@ -344,7 +344,7 @@ export const settingRows: readonly SettingRow[] = [
     isShared: false,
   }),
   row('facts', {
-    description: 'declared facts for the custody report: docs/operate/operating.md',
+    description: 'declared facts for the custody report: docs/reference/declared-facts.md',
     default: '[]',
     defaultText: 'none',
     parse: declaredFacts,

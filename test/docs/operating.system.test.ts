@@ -6,13 +6,12 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { settingRows } from '../../src/settings/table.ts';
 import { readCredentials, root } from '../clients/environment.ts';
-import { runShell, shellBlocks } from '../support/documents.ts';
+import { lockholmFunction, runShell, shellBlocks } from '../support/documents.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';
 import { requirePrograms } from '../support/programs.ts';
 
-await requirePrograms('python-clients', 'bash');
+await requirePrograms('bash');
 
 const page = 'docs/operate/operating.md';
 let folder: string;
@@ -37,9 +36,7 @@ async function stop(): Promise<void> {
 
 const environment = (): Record<string, string> => ({
   ...programEnvironment,
-  PATH: `${join(root, 'test', '.cache', 'venv', 'bin')}:${programEnvironment.PATH}`,
   HOME: folder,
-  AWS_EC2_METADATA_DISABLED: 'true',
 });
 
 async function serve(args: readonly string[]): Promise<void> {
@@ -66,7 +63,6 @@ async function serve(args: readonly string[]): Promise<void> {
 /** The page's places and ids, as they are here. */
 const here = (text: string): string =>
   text
-    .replaceAll('/path/to/clone', root)
     .replaceAll('/media/stick', join(folder, 'stick'))
     .replaceAll('/var/lib/lockholm', join(folder, 'lib'))
     .replaceAll('/etc/lockholm.yaml', join(folder, 'etc.yaml'))
@@ -81,20 +77,24 @@ function readKeyId(): string {
   }
 }
 
+async function yamlOf(file: string): Promise<string> {
+  const text = await readFile(join(root, file), 'utf8');
+  return /^```yaml\n(.*?)^```$/ms.exec(text)?.[1] ?? assert.fail(`${file} has no settings`);
+}
+
 test('every command on the page works', { timeout: 300_000 }, async () => {
-  const text = await readFile(join(root, page), 'utf8');
-  const yaml = /^```yaml\n(.*?)^```$/ms.exec(text)?.[1] ?? assert.fail('no settings file on the page');
-  await writeFile(join(folder, 'etc.yaml'), here(yaml));
-  const [define = '', ...blocks] = shellBlocks(page);
-  const command = define.split('\n')[0] ?? '';
+  const settings = (await yamlOf(page)) + (await yamlOf('docs/reference/declared-facts.md'));
+  await writeFile(join(folder, 'etc.yaml'), here(settings));
   let output = '';
   const run = async (script: string) => {
-    const outcome = await runShell(here(`${command}\n${script}`), { cwd: folder, env: environment() });
+    const outcome = await runShell(here(`${lockholmFunction}\n${script}`), {
+      cwd: folder,
+      env: environment(),
+    });
     assert.equal(outcome.code, 0, `${script}\n${outcome.stdout}\n${outcome.stderr}`);
     output += outcome.stdout;
   };
-  await run(define);
-  for (const block of blocks) {
+  for (const block of shellBlocks(page)) {
     const [first = '', ...arguments_] = block.split('lockholm serve');
     if (arguments_.length === 0) {
       await run(block);
@@ -111,30 +111,9 @@ test('every command on the page works', { timeout: 300_000 }, async () => {
   }
   for (const expected of [
     /law\(hosting company, EU\), by Head of compliance/,
-    /treasury/,
-    /"Keys": \[\]/,
+    /alias\/payroll/,
     /is Inactive/,
   ]) {
     assert.match(output, expected);
   }
-});
-
-test('the page has every setting, with its variable and default', async () => {
-  const text = await readFile(join(root, page), 'utf8');
-  const rows = [...text.matchAll(/^\| `([a-z0-9-]+)` \| `(LOCKHOLM_\w+)` \| `?([^`|]+?)`? \|/gm)].map((row) =>
-    row.slice(1),
-  );
-  assert.deepEqual(
-    rows,
-    settingRows.map(({ key, env, defaultText }) => [key, env, defaultText]),
-  );
-  const reloaded =
-    /^A running server applies new values of (.*?) after this\s+command/ms.exec(text)?.[1] ?? '';
-  assert.deepEqual(
-    [...reloaded.matchAll(/`([a-z0-9-]+)`/g)].map(([, key]) => key).sort(),
-    settingRows
-      .filter(({ reloads }) => reloads)
-      .map(({ key }) => key)
-      .sort(),
-  );
 });

@@ -238,7 +238,12 @@ test('the metrics are valid, documented and without input of tenants, and every 
   const input = await (await fetch(`${AdminEndpoint}/metrics`)).text();
   execFileSync('promtool', ['check', 'metrics'], { input });
   assert.doesNotMatch(input, /chosen|"000000000000|cluster-/);
-  assert.deepEqual(input.match(/(?<=^# TYPE )\w+/gm)?.sort(), page.match(/(?<=^\| `)lockholm_\w+/gm)?.sort());
+  assert.deepEqual(
+    input.match(/(?<=^# TYPE )\w+/gm)?.sort(),
+    read('docs/reference/metrics.md')
+      .match(/(?<=^\| `)lockholm_\w+/gm)
+      ?.sort(),
+  );
   for (const { targets } of JSON.parse(read('packaging/grafana-dashboard.json')).panels)
     await holds(targets[0].expr.replace('$instance', admin).replace('$__rate_interval', '5m'));
 });

@@ -46,7 +46,7 @@ export async function runShell(
   return { code, stdout, stderr };
 }
 
-/** `lockholm` in a shell, as docs/operate/operating.md defines it. */
+/** Defines `lockholm` in a shell. */
 export const lockholmFunction = `lockholm() { '${process.execPath}' '${lockholmMain}' "$@"; }`;
 
 /** Defines `serve`, which stops the previous server and starts one. The page has to wait for it. */

@@ -1,6 +1,6 @@
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { type Law, parseLaw, unknownLaw } from '../../core/laws.ts';
 import { processUser } from '../../core/process-user.ts';
 import { OWNER } from '../../custody/collect/names.ts';
@@ -59,8 +59,8 @@ export function registerDeclare(custody: Command): void {
       (value: string, before: readonly string[]) => [...before, value],
       [],
     )
-    .option('--by <name>', 'who declares it', processUser())
-    .option('--host <name>', 'which machine it is about', hostname())
+    .addOption(new Option('--by <name>', 'who declares it').default(processUser(), 'your user name'))
+    .addOption(new Option('--host <name>', 'which machine it is about').default(hostname(), 'this one'))
     .option('--data <folder>', 'data folder of the server (LOCKHOLM_DATA; default: ./data)')
     .option('--config <file>', `the server's settings file (LOCKHOLM_CONFIG; default: ./${DEFAULT_FILE})`)
     .option('--json', 'print the declared facts as JSON')

@@ -1,6 +1,6 @@
 /**
  * Lists the worst-case assumptions of a report, each with the declaration that would replace it: an item of the setting
- * `facts` (docs/operate/operating.md, "Declared facts"), without its author and date.
+ * `facts` (docs/reference/declared-facts.md), without its author and date.
  */
 import { SERVER_ROLES } from '../collect/people.ts';
 import { withDefaults } from '../defaults.ts';

@@ -1,5 +1,5 @@
 /**
- * The only list of a server's trust material (docs/operate/operating.md, "Certificates"). `status`, the metrics and the
+ * The only list of a server's trust material (docs/reference/server-files.md, "Certificates"). `status`, the metrics and the
  * alerts derive from it. The clients of the database and of buckets also run in other processes, so each has a
  * `TrustMaterial` of its own on the same files. The certificates of HSM clusters belong to tenants, and are not listed.
  */

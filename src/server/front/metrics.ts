@@ -1,4 +1,4 @@
-/** The Prometheus metrics (docs/operate/monitoring.md). Label values MUST come from fixed sets, never from a tenant's input. */
+/** The Prometheus metrics (docs/reference/metrics.md). Label values MUST come from fixed sets, never from a tenant's input. */
 
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 import { backupProblems } from '../../backup/problems.ts';

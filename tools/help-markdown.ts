@@ -1,0 +1,26 @@
+/** Turns the plain text of `--help` into Markdown for the pages in docs/reference/. */
+
+/** Words that a reader would type, or that Markdown would take for markup or a link. */
+const LITERAL = /^--\w|^\.?\/\w|:\/\/|^:\w|[_<>*~@=[\]{}\\]/;
+
+function wordToMarkdown(word: string): string {
+  const [, before = '', core = '', after = ''] =
+    /^([("]*)(.*?(?:\.\.\.|:memory:)?)([)",.;:]*)$/.exec(word) ?? [];
+  const page = /^docs\/(.+\.md)$/.exec(core)?.[1];
+  if (page !== undefined) return `${before}[${page}](../${page})${after}`;
+  return LITERAL.test(core) ? `${before}\`${core}\`${after}` : word;
+}
+
+/** Sets flags, variables and paths as code, and links the pages that the text names. */
+export const toMarkdown = (text: string): string =>
+  text
+    .replace(/source <\(.*\)/, '`$&`')
+    .replace(/`[^`]*`|[^\s`]+/g, (part) => (part.startsWith('`') ? part : wordToMarkdown(part)));
+
+/** Returns a table whose cells are Markdown already, or an empty string if there are no rows. */
+export function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
+  if (rows.length === 0) return '';
+  const line = (cells: readonly string[]) =>
+    `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`;
+  return [line(head), `|${'---|'.repeat(head.length)}`, ...rows.map(line)].join('\n');
+}
