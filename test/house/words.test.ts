@@ -3,8 +3,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { projectFiles, read, sourceFiles, stringsOf } from './source.ts';
 
-/** Texts about the custody report may use the words for an unnamed actor. */
-const isAboutCustody = (path: string): boolean => /custody|tour|who-can-read-it/.test(path);
+/** Texts about the custody report may use the words for an unnamed actor. The page of commands repeats its help. */
+const isAboutCustody = (path: string): boolean =>
+  /custody|tour|who-can-read-it|reference\/commands/.test(path);
 const unnamedActors = /\b(?:somebody|nobody|whoever)\b/gi;
 
 /** The first column of the last table of the glossary. */
