@@ -1,4 +1,4 @@
-/** docs/operate/damaged-journal.md */
+/** docs/operate/damaged-log.md */
 
 import assert from 'node:assert/strict';
 import {
@@ -67,7 +67,7 @@ function damage(index: number): readonly number[] {
 }
 
 async function runBlock(block: number) {
-  const script = [lockholmFunction, shellBlocks('docs/operate/damaged-journal.md')[block]].join('\n');
+  const script = [lockholmFunction, shellBlocks('docs/operate/damaged-log.md')[block]].join('\n');
   return runShell(script, { cwd: folder, env: { PATH: process.env.PATH ?? '', LOCKHOLM_DATA: data } });
 }
 

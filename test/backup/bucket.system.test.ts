@@ -232,8 +232,17 @@ test('the custody report counts the provider, whatever was pruned', async () => 
 test('the commands of docs/operate/backup-bucket.md work, with the credentials in the environment', async () => {
   await site.server().stop();
   await mkdir(path('page/seal'), { recursive: true, mode: 0o700 });
-  const page = shellBlocks('docs/operate/backup-bucket.md')
+  const [setUp, verify] = shellBlocks('docs/operate/backup-bucket.md');
+  const page = [
+    setUp,
+    'lockholm admin wait --data data',
+    'lockholm backup prune --now --data data',
+    'lockholm backup verify $LOCKHOLM_BACKUP',
+    verify,
+    shellBlocks('docs/operate/backup.md').find((block) => block.startsWith('lockholm backup restore')),
+  ]
     .join('\n')
+    .replace('/mnt/backups/repository', '$LOCKHOLM_BACKUP')
     .replace('s3://backups/lockholm', store.newPrefix().url)
     .replace('https://s3.example.com', store.endpoint)
     .replace(/LOCKHOLM_BACKUP_CREDENTIALS=\S+/, '')

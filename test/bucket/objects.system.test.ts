@@ -313,21 +313,24 @@ test('with custodians, a disputed bucket is claimed only with their approval', a
   await waitFor('the end of the dispute', async () => !(await status()).includes('ObjectBucketDisputed'));
 });
 
-test('the page moves objects to a folder and back, and those of packs survive a backup of the bucket', async () => {
-  const { accessKeyId, secretAccessKey } = readCredentials(bucket.credentials ?? '');
+test('the page’s server moves objects to a folder and back, and those of packs survive a backup of the bucket', async () => {
   const helpers = `stop() { if [ -n "\${pid:-}" ]; then kill $pid; wait $pid; pid=; fi; }; trap stop EXIT
     serve() { stop; '${process.execPath}' '${lockholmMain}' serve "$@" & pid=$!; }
     fill() { RCLONE_S3_ENDPOINT=$(lockholm status --data $1 | grep -om1 'http://[0-9.:]*') \\
       AWS_SHARED_CREDENTIALS_FILE=$PWD/first/credentials \\
       rclone copy files :s3:moved/$1 --s3-upload-cutoff 5M --s3-provider Other --s3-env-auth; }`;
-  const page = shellBlocks('docs/operate/buckets.md')
-    .join('\n')
-    .replace(/^lockholm (serve .*) &$/gm, '$1')
-    .replace('lockholm backup create snapshots/1', 'fill first\n$&')
-    .replace(
-      'lockholm backup create snapshots/2',
-      'lockholm backup promote --data second\nlockholm account resume $ACCOUNT --yes --data second\nfill second\n$&',
-    );
+  const moves = `cp '${bucket.credentials}' store-credentials
+    mkdir snapshots; export LOCKHOLM_LONE_SNAPSHOTS=$PWD/snapshots
+    ${shellBlocks('docs/operate/buckets.md').join('\n').replace('lockholm serve', 'serve')}
+    lockholm admin wait --data first; fill first
+    lockholm backup create snapshots/1 --data first; lockholm backup restore snapshots/1 --data second
+    cp -p first/seal second/seal
+    serve --data second; lockholm admin wait --data second; lockholm admin storage check --data second
+    lockholm backup promote --data second; lockholm account resume $ACCOUNT --yes --data second; fill second
+    OBJECTS="--objects s3://$BUCKET/third --objects-endpoint $STORE_ENDPOINT --objects-credentials store-credentials"
+    lockholm backup create snapshots/2 --data second; lockholm backup restore snapshots/2 --data third $OBJECTS
+    cp -p second/seal third/seal
+    serve --data third $OBJECTS; lockholm admin wait --data third; lockholm admin storage check --data third`;
   const back = `lockholm backup create snapshots/3 --data third; lockholm backup restore snapshots/3 --data fourth
     serve --data fourth --seal third/seal; lockholm admin wait --data fourth; lockholm admin storage check --data fourth
     lockholm custody report s3://moved --data fourth`;
@@ -339,10 +342,8 @@ test('the page moves objects to a folder and back, and those of packs survive a 
     ACCOUNT: FIRST_ACCOUNT,
     BUCKET: 'upstream',
     STORE_ENDPOINT: store.endpoint,
-    STORE_KEY_ID: accessKeyId,
-    STORE_SECRET: secretAccessKey,
   };
-  const { code, stdout, stderr } = await runShell([lockholmFunction, helpers, page, back].join('\n'), {
+  const { code, stdout, stderr } = await runShell([lockholmFunction, helpers, moves, back].join('\n'), {
     cwd,
     env,
   });

@@ -1,4 +1,4 @@
-/** `lockholm init` for nodes on PostgreSQL, with an interruption. */
+/** `lockholm init` for nodes on PostgreSQL, as in docs/operate/several-nodes.md, with an interruption. */
 import assert from 'node:assert/strict';
 import {
   copyFileSync,
@@ -16,6 +16,7 @@ import { after, test } from 'node:test';
 import { openLocalAuthority } from '../../src/operator/tls/local-authority.ts';
 import { bucketFlags, startLockholmStore } from '../support/buckets.ts';
 import { lockholm } from '../support/command-line.ts';
+import { shellBlocks } from '../support/documents.ts';
 import { POSTGRES_PASSWORD, startPostgres } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
 
@@ -31,13 +32,21 @@ after(async () => {
 const { cert, key } = (await openLocalAuthority(cwd)).issue(['keys.test']);
 writeFileSync(at('tls.pem'), cert + key);
 writeFileSync(at('password'), POSTGRES_PASSWORD);
+const url = postgres.url.replace(`:${POSTGRES_PASSWORD}`, '');
+const [firstNode = [], anotherNode = []] = shellBlocks('docs/operate/several-nodes.md').map((block) =>
+  block
+    .replace('lockholm init', '')
+    .replace(/postgres:\S+/, url)
+    .trim()
+    .split(' '),
+);
 const answers = [
   ...'--law DE --provider nobody --public-url https://keys.test:4566 --tls-cert tls.pem --tls-key tls.pem'.split(
     ' ',
   ),
   ...['--listen', '127.0.0.1:0', '--admin-listen', '127.0.0.1:0'],
-  ...['--store', postgres.url.replace(`:${POSTGRES_PASSWORD}`, '')],
-  ...['--store-password-file', 'password', '--store-size', '100GiB'],
+  ...firstNode,
+  ...['--store-password-file', 'password'],
   ...['objects', 'backup'].flatMap((name) => {
     const bucket = store.newPrefix();
     return [`--${name}`, bucket.url, ...bucketFlags(name, bucket)];
@@ -73,7 +82,7 @@ test('a database in use, and a certificate for another name, are refused', async
 test('another node gets a service from the settings of the first', async () => {
   mkdirSync(at('second'));
   copyFileSync(at('first/lockholm.yaml'), at('second/lockholm.yaml'));
-  await init(0, 'second', '--another-node');
+  await init(0, 'second', ...anotherNode);
   assert.match(
     readFileSync(at('second/lockholm.service'), 'utf8'),
     /serve --config \S+second\/lockholm.yaml/,

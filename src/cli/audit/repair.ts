@@ -116,8 +116,7 @@ async function repair(span: Span, head: Head, originals: string, options: Option
 
 async function requireLossAllowed({ first, end }: Span, lost: number, head: Head, { data, yes }: Options) {
   const problem = `The segment that begins at entry ${first} has ${lost} damaged entries.`;
-  const advice =
-    'If a backup has them, name it with --from and lose nothing: docs/operate/damaged-journal.md.';
+  const advice = 'If a backup has them, name it with --from and lose nothing: docs/operate/damaged-log.md.';
   if (first === head.segment)
     throw new Failure(
       `${problem} ${advice} Entries of the last segment cannot be replaced with placeholders.`,
