@@ -2,7 +2,7 @@
 services:
   lockholm:
     build:
-      # The clone of Lockholm. Or name your own image: image: registry.example.com/lockholm:0.2.0
+      # The clone of Lockholm. Or name your own image: image: registry.example.com/lockholm:0.3.0
       context: ../..
       dockerfile: Containerfile
     environment:

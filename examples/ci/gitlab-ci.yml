@@ -2,7 +2,7 @@
 test:
   image: node:24
   services:
-    - name: registry.example.com/lockholm:0.2.0
+    - name: registry.example.com/lockholm:0.3.0
       alias: lockholm
   variables:
     LOCKHOLM_DEV_OPEN: "1"

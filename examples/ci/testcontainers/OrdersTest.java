@@ -13,7 +13,7 @@ import software.amazon.awssdk.services.kms.KmsClient;
 class OrdersTest {
     @Test
     void serverHasKeyOfInitFile() {
-        try (GenericContainer<?> lockholm = new GenericContainer<>("registry.example.com/lockholm:0.2.0")
+        try (GenericContainer<?> lockholm = new GenericContainer<>("registry.example.com/lockholm:0.3.0")
                 .withEnv("LOCKHOLM_DEV_OPEN", "1")
                 .withEnv("LOCKHOLM_INIT", "/init.yaml")
                 .withCopyFileToContainer(MountableFile.forHostPath("../init.yaml", 0644), "/init.yaml")

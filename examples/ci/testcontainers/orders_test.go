@@ -13,7 +13,7 @@ import (
 
 func TestServerHasKeyOfInitFile(t *testing.T) {
 	ctx := context.Background()
-	lockholm, err := testcontainers.Run(ctx, "registry.example.com/lockholm:0.2.0",
+	lockholm, err := testcontainers.Run(ctx, "registry.example.com/lockholm:0.3.0",
 		testcontainers.WithEnv(map[string]string{"LOCKHOLM_DEV_OPEN": "1", "LOCKHOLM_INIT": "/init.yaml"}),
 		testcontainers.WithFiles(testcontainers.ContainerFile{
 			HostFilePath: "../init.yaml", ContainerFilePath: "/init.yaml", FileMode: 0o644,
