@@ -19,7 +19,7 @@ import { showNextSteps, showSecrets, showSharedDisks, startCommand } from './ini
 import { print, quoteForShell } from './output.ts';
 import { givenFlags } from './program.ts';
 
-/** Registers `lockholm init`: docs/operate/production.md, and docs/internals/decisions/init.md. */
+/** Registers `lockholm init`: docs/operate/production.md, and docs/internals/decisions/task-commands.md#setting-up-a-server. */
 export function registerInit(program: Command): void {
   const command = program
     .command('init')

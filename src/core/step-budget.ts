@@ -1,5 +1,5 @@
 /**
- * Bounds work that is the product of two lists that tenants control (docs/internals/decisions/step-budgets.md). A step costs
+ * Bounds work that is the product of two lists that tenants control (docs/internals/decisions/taking-turns.md#step-budgets). A step costs
  * about as much as comparing one character. Steps are counted instead of time, so a busy machine refuses nothing more.
  */
 import { ServiceError } from './errors.ts';

@@ -1,4 +1,4 @@
-/** The eight ways to encrypt. Each is judged as a new key, with the facts of this server: docs/internals/decisions/what-if.md. */
+/** The eight ways to encrypt. Each is judged as a new key, with the facts of this server: docs/internals/decisions/custody-levels.md#what-if. */
 
 import { type AccountId, FIRST_ACCOUNT } from '../core/ids.ts';
 import type { WayId } from '../core/shapes/lockholm.ts';

@@ -1,5 +1,5 @@
 /**
- * Changes that a question can suppose: docs/internals/decisions/what-if.md. They replace what the collector reads, so the same
+ * Changes that a question can suppose: docs/internals/decisions/custody-levels.md#what-if. They replace what the collector reads, so the same
  * collectors and rules judge them, with the subject's own policies, parties and history.
  */
 

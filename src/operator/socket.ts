@@ -1,6 +1,6 @@
 /**
  * Locates the operator's socket, for the server that creates it and the commands that connect to it:
- * docs/internals/decisions/operator-service.md. Only the server's user and root may open it.
+ * docs/internals/decisions/subsystems.md#the-operators-service. Only the server's user and root may open it.
  */
 import { chmod, lstat, mkdtemp, rename, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

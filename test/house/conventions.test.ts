@@ -4,9 +4,8 @@ import { posix } from 'node:path';
 import { test } from 'node:test';
 import { projectFiles, read, root } from './source.ts';
 
-const texts = projectFiles().filter((path) =>
-  /\.(tsx?|css|mjs|md|json|ya?ml|sql|sh|py|txt)$|^\.ci\/run$/.test(path),
-);
+const files = projectFiles();
+const texts = files.filter((path) => /\.(tsx?|css|mjs|md|json|ya?ml|sql|sh|py|txt)$|^\.ci\/run$/.test(path));
 const code = texts.filter((path) => /\.(tsx?|css|mjs|sql|sh|py)$/.test(path));
 const thisFile = 'test/house/conventions.test.ts';
 
@@ -55,22 +54,73 @@ test("no file contains a path from a developer's machine", () => {
   );
 });
 
-test('relative links in documents lead to files of the project', () => {
-  const tracked = new Set(projectFiles());
+const withoutCodeBlocks = (markdown: string): string => markdown.replace(/^ *(`{3,})[\s\S]*?^ *\1$/gm, '');
+
+/** Returns the anchors that GitHub gives to the headings of a document. A repeated heading gets a number. */
+function anchorsOf(markdown: string): readonly string[] {
+  const anchors: string[] = [];
+  for (const [, heading = ''] of withoutCodeBlocks(markdown).matchAll(/^#{1,6} +(.+)$/gm)) {
+    const slug = heading
+      .replace(/\]\([^)]*\)/g, '')
+      .toLowerCase()
+      .replace(/[^\p{L}\p{N}_ -]/gu, '')
+      .replaceAll(' ', '-');
+    let anchor = slug;
+    for (let count = 1; anchors.includes(anchor); count++) anchor = `${slug}-${count}`;
+    anchors.push(anchor);
+  }
+  return anchors;
+}
+
+/** Whether the project has this file or folder and, in a document, a heading with this anchor. */
+function hasTarget(path: string, anchor: string | undefined): boolean {
+  if (!files.includes(path)) return files.some((file) => file.startsWith(posix.join(path, '/')));
+  return anchor === undefined || !path.endsWith('.md') || anchorsOf(read(path)).includes(anchor);
+}
+
+test('headings get the same anchors as on GitHub', () => {
+  const lines = ["# A tenant's `--key_id`", '```sh', '# comment', '```', '## [PKCS#11](a.md)', '### PKCS#11'];
+  assert.deepEqual(anchorsOf(lines.join('\n')), ['a-tenants---key_id', 'pkcs11', 'pkcs11-1']);
+});
+
+test('relative links in documents lead to files and headings of the project', () => {
   const problems = texts
     .filter((path) => path.endsWith('.md'))
     .flatMap((path) =>
-      [...read(path).matchAll(/\]\((?!https?:|mailto:|#)([^)#\s]+)(?:#[^)]*)?\)/g)].flatMap(
-        ([, link = '']) => {
-          const target = posix.join(posix.dirname(path), link);
-          const known =
-            tracked.has(target) ||
-            [...tracked].some((file) => file.startsWith(`${target.replace(/\/$/, '')}/`));
-          return known ? [] : [`${path} links to ${link}`];
-        },
-      ),
+      [...read(path).matchAll(/\]\((?!https?:|mailto:)([^)\s]+)\)/g)].flatMap(([, link = '']) => {
+        const [file, anchor] = link.split('#');
+        const target = file ? posix.join(posix.dirname(path), file) : path;
+        return hasTarget(target, anchor) ? [] : [`${path} links to ${link}`];
+      }),
     );
   assert.deepEqual(problems, []);
+});
+
+test('the pages and headings that code and packaging name exist', () => {
+  const mentions = files
+    .filter((path) => /^(?:src|console|tools|packaging)\//.test(path) && !path.startsWith('tools/models/'))
+    .flatMap((path) =>
+      // The first alternative consumes URLs, which name the pages of other projects.
+      [...read(path).matchAll(/https?:\/\/\S+|\b(docs\/[\w./-]+\.md)(?:#([\w-]+))?/g)].flatMap(
+        ([text, page, anchor]) => (page === undefined ? [] : [{ path, text, page, anchor }]),
+      ),
+    );
+  assert.ok(mentions.length > 100, `only ${mentions.length} were found`);
+  const broken = mentions.filter(({ page, anchor }) => !hasTarget(page, anchor));
+  assert.deepEqual(
+    broken.map(({ path, text }) => `${path} names ${text}`),
+    [],
+  );
+});
+
+test('each decision has the headings Context, Decision and Rejected', () => {
+  const pages = files.filter((path) => /^docs\/internals\/decisions\/(?!README)/.test(path));
+  const headingsOf = (path: string) => withoutCodeBlocks(read(path)).match(/(?<=^## ).+/gm) ?? [];
+  assert.ok(pages.length > 0);
+  assert.deepEqual(
+    pages.filter((path) => headingsOf(path).join() !== 'Context,Decision,Rejected'),
+    [],
+  );
 });
 
 /** A long file is generated, or is on this list with its reason. */
@@ -88,7 +138,7 @@ test('files are short', () => {
 for (const folder of ['docs/internals/formats', 'docs/internals/decisions']) {
   test(`each page of ${folder} is in its index`, () => {
     const index = `${folder}/README.md`;
-    const pages = projectFiles().filter((path) => posix.dirname(path) === folder && path.endsWith('.md'));
+    const pages = files.filter((path) => posix.dirname(path) === folder && path.endsWith('.md'));
     const listed = existsSync(posix.join(root, index)) ? read(index) : '';
     assert.deepEqual(
       pages.filter((path) => path !== index && !listed.includes(`(${posix.basename(path)})`)),

@@ -74,7 +74,7 @@ export const processes: readonly Process[] = [
     name: 'broker',
     entries: ['hsm-host/broker/main.ts'],
     secrets:
-      "The PIN of one cluster's [device](docs/internals/decisions/devices.md), and the data of its calls. The vendor's native module runs in it.",
+      "The PIN of one cluster's [device](docs/internals/decisions/pkcs11.md), and the data of its calls. The vendor's native module runs in it.",
     opens: ['PKCS#11 modules'],
   },
   {
@@ -109,14 +109,14 @@ export const processes: readonly Process[] = [
     name: '`lockholm volume host`',
     entries: ['main.ts', 'cli/volume-host.ts', 'server/serve-volumes.ts'],
     secrets:
-      'The pre-shared key of [its nodes](docs/internals/decisions/volume-host.md). It starts a volume host and relays their calls to it, with data keys and blocks in clear.',
+      'The pre-shared key of [its nodes](docs/internals/decisions/volumes.md). It starts a volume host and relays their calls to it, with data keys and blocks in clear.',
     opens: [],
   },
   {
     name: '`lockholm backup drill`',
     entries: ['main.ts', 'cli/backup.ts', 'server/drill/run.ts'],
     secrets:
-      "The root key, the backup key and the credentials of the backup's bucket. It is the supervisor of [a restored copy](docs/internals/decisions/drill.md), whose front sends it only counts.",
+      "The root key, the backup key and the credentials of the backup's bucket. It is the supervisor of [a restored copy](docs/internals/decisions/continuous-backup.md#drills), whose front sends it only counts.",
     opens: ['the seal', 'S3 objects', 'volumes', 'backups in a bucket'],
   },
   {

@@ -1,4 +1,4 @@
-/** Finds every place and key under which the content of a volume or snapshot is: docs/internals/decisions/custody-of-volumes.md. */
+/** Finds every place and key under which the content of a volume or snapshot is: docs/internals/decisions/custody-inventory.md#volumes. */
 
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import {

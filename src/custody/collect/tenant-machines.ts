@@ -1,4 +1,4 @@
-/** Decides which machines count as a tenant's because it added them: docs/internals/decisions/tenant-machines.md. */
+/** Decides which machines count as a tenant's because it added them: docs/internals/decisions/hsm-hosts.md#a-tenants-machine. */
 
 import { isOwnAddress } from '../../hsm-host/own-address.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';

@@ -1,4 +1,4 @@
-/** The machines on which `lockholm volume host` has kept the volumes of nodes: docs/internals/decisions/volume-host.md. */
+/** The machines on which `lockholm volume host` has kept the volumes of nodes: docs/internals/decisions/volumes.md. */
 
 import { assumed, enforced, withBasis } from '../basis.ts';
 import { CLEAR, type Fact, type FactWithoutBasis } from '../facts.ts';

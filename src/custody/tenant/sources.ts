@@ -1,5 +1,5 @@
 /**
- * Builds what a tenant's report may read: docs/internals/decisions/custody-for-tenants.md. Each source is listed here, so a new
+ * Builds what a tenant's report may read: docs/internals/decisions/custody-reach.md#a-tenants-report. Each source is listed here, so a new
  * one is a type error until it has been reviewed.
  */
 

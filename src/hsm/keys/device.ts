@@ -1,5 +1,5 @@
 /**
- * The keys of a cluster that stands in front of a device (docs/internals/decisions/devices.md). The device generates and uses
+ * The keys of a cluster that stands in front of a device (docs/internals/decisions/pkcs11.md). The device generates and uses
  * them. The HSM stores their labels and the PIN, and reaches the device through a broker, which its host starts.
  */
 import type { Socket } from 'node:net';

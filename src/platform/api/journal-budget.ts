@@ -1,4 +1,4 @@
-/** Keeps one account, or strangers, from filling the disk with events: docs/internals/decisions/journal-budget.md. */
+/** Keeps one account, or strangers, from filling the disk with events: docs/internals/decisions/ledger.md#the-budget-of-events. */
 
 import type { Call, Caller } from '../../core/call.ts';
 import { type Clock, DAY_MS } from '../../core/clock.ts';

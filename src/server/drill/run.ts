@@ -1,4 +1,4 @@
-/** `lockholm backup drill`: restores the newest point, and starts a server on it that only reads (docs/internals/decisions/drill.md). */
+/** `lockholm backup drill`: restores the newest point, and starts a server on it that only reads (docs/internals/decisions/continuous-backup.md#drills). */
 
 import { lstatSync, statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';

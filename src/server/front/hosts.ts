@@ -44,7 +44,7 @@ const remoteClient = ({ address, peerAddress, key, zones, account }: HsmHostSett
   );
 
 /**
- * Returns a node's client for `lockholm volume host` (docs/internals/decisions/volume-host.md), or undefined without `--volume-host`.
+ * Returns a node's client for `lockholm volume host` (docs/internals/decisions/volumes.md), or undefined without `--volume-host`.
  * The client connects only after `open`, so that a restored server never uses the identity of the one that it was copied from.
  */
 function remoteVolumeHost(

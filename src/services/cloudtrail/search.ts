@@ -1,4 +1,4 @@
-/** Searches an account's log, one bounded page at a time: docs/internals/decisions/tenant-log.md. */
+/** Searches an account's log, one bounded page at a time: docs/internals/decisions/tenant-proofs.md#searching. */
 
 import { ServiceError } from '../../core/errors.ts';
 import { FairQueue } from '../../core/fair-queue.ts';

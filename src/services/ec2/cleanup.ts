@@ -1,4 +1,4 @@
-/** Ensures that each image and grant belongs to a row or to a job that removes it: docs/internals/decisions/volume-store.md. */
+/** Ensures that each image and grant belongs to a row or to a job that removes it: docs/internals/decisions/volumes.md. */
 import type { Caller } from '../../core/call.ts';
 import { type AccountRegion, assertDefined } from '../../core/ids.ts';
 import type { RowsChange } from '../../platform/database/rows-contract.ts';

@@ -1,4 +1,4 @@
-/** The row that names the `lockholm volume host` of several nodes: docs/internals/decisions/volume-host.md. */
+/** The row that names the `lockholm volume host` of several nodes: docs/internals/decisions/volumes.md. */
 import { retryConflicts } from '../../platform/database/conflict.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
 import { settingTable } from '../../platform/database/table.ts';

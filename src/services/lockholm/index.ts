@@ -1,4 +1,4 @@
-/** Lockholm's own API, by which a tenant reads its log and asks custody questions: docs/internals/decisions/custody-for-tenants.md. */
+/** Lockholm's own API, by which a tenant reads its log and asks custody questions: docs/internals/decisions/custody-reach.md#a-tenants-report. */
 
 import { ServiceError } from '../../core/errors.ts';
 import * as model from '../../core/shapes/lockholm.ts';

@@ -1,5 +1,5 @@
 /**
- * Feeds the journal to reducers, and answers questions about their values: docs/internals/decisions/derived-data.md.
+ * Feeds the journal to reducers, and answers questions about their values: docs/internals/decisions/one-journal.md#derived-data.
  *
  * An answer is the stored snapshot, merged with the values of the entries after it. Any node can therefore answer, and
  * includes every acknowledged event. Saving moves those values into the snapshot together with its index, so no entry

@@ -1,4 +1,4 @@
-/** The machines that tenants have added for their HSMs: docs/internals/decisions/tenant-machines.md. */
+/** The machines that tenants have added for their HSMs: docs/internals/decisions/hsm-hosts.md#a-tenants-machine. */
 
 import { hash } from 'node:crypto';
 import { isIP, SocketAddress } from 'node:net';

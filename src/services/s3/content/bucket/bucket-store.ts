@@ -1,6 +1,6 @@
 /**
  * Keeps content in a bucket. Content that no object names has a row from before its first byte is sent, and only such
- * a row causes a deletion (docs/internals/decisions/content-in-buckets.md).
+ * a row causes a deletion (docs/internals/decisions/object-content.md#in-a-bucket).
  */
 import { randomUUID } from 'node:crypto';
 import type { Clock } from '../../../../core/clock.ts';
