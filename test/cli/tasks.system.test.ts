@@ -16,7 +16,7 @@ import { pemOfSpki } from '../../src/core/public-key.ts';
 import * as cloudhsm from '../../src/core/shapes/cloudhsmv2.ts';
 import * as kms from '../../src/core/shapes/kms.ts';
 import { clientEnvironment } from '../clients/environment.ts';
-import { lockholmFunction, runShell, shellBlocks, shortWay } from '../support/documents.ts';
+import { lockholmFunction, runShell, shellBlocks, shellScript } from '../support/documents.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 
@@ -116,7 +116,7 @@ test('the commands that are printed for an object with a hostile name run as pri
 test('a store is listed, disconnected and connected, and repeating a creation changes nothing', async () => {
   const keys = await keyCount();
   assert.match(
-    await run(shortWay('docs/use/custom-key-store.md')),
+    await run(shellScript('docs/use/custom-key-store.md')),
     /^vault +cks-[\s\S]*is DISCONNECTED[\s\S]*is CONNECTED/m,
   );
   assert.equal(await keyCount(), keys);
@@ -149,7 +149,7 @@ test('an existing key is not mistaken for one in HSMs, and gets no new users', a
 });
 
 test('imported material can be imported again, but not replaced', async () => {
-  await run(shortWay('docs/use/byok.md'));
+  await run(shellScript('docs/use/byok.md'));
   const { KeyId = '', CiphertextBlob = Buffer.alloc(0) } = await encrypt('alias/brought');
   await api.call(kms, 'DeleteImportedKeyMaterial', { KeyId });
   assert.match(await run('openssl rand 32 | lockholm key import brought -', 1), /IncorrectKeyMaterial/);
@@ -164,7 +164,7 @@ test('material is not imported into an empty key that another client has named',
 });
 
 test('an export to KMS warns first, needs consent, and leaves the HSM once even if interrupted', async () => {
-  const shown = await run(shortWay('docs/use/hsm-to-kms.md'));
+  const shown = await run(shellScript('docs/use/hsm-to-kms.md'));
   assert.match(shown, /You give up[\s\S]*You save[\s\S]*Wrapping[\s\S]*HSM key exported to KMS/);
   await encrypt('alias/archive');
   const again = `${ALICE}lockholm hsm key export-to-kms second --filter attr.label=archive`;
@@ -253,6 +253,13 @@ test('a key is rotated, disabled, deleted and brought back by its name', async (
   await assert.rejects(encrypt('alias/invoices'), { code: 'KMSInvalidStateException' });
   await run(enable);
   await encrypt('alias/invoices');
+});
+
+test('rotating a key in HSMs is refused with the commands that replace it', async () => {
+  const advice = await run('lockholm key rotate payroll', 1);
+  assert.match(advice, /alias\/payroll is in HSMs.*--key-store vault.*Keep the old key/s);
+  const commands = advice.match(/^ +lockholm .*/gm)?.join('\n') ?? assert.fail(advice);
+  assert.match(await run(commands.replace('BUCKET', 'reports/README.md')), /Re-encrypted under \S+: 1\./);
 });
 
 test('the shell completes commands and flags', async () => {

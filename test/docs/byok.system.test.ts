@@ -1,11 +1,11 @@
-/** Runs the shell blocks of docs/use/byok.md in their order, in one shell, as a reader would. */
+/** Runs the script that docs/use/byok.md links to. */
 import assert from 'node:assert/strict';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { clientEnvironment } from '../clients/environment.ts';
-import { longWay, runShell } from '../support/documents.ts';
+import { clientEnvironment, root } from '../clients/environment.ts';
+import { runShell } from '../support/documents.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 
@@ -22,9 +22,8 @@ after(async () => {
   await rm(folder, { recursive: true, force: true });
 });
 
-test('key material is imported, deleted and reimported as the page describes', async () => {
-  const blocks = longWay('docs/use/byok.md');
-  const { code, stdout, stderr } = await runShell(blocks.join('\n'), {
+test('key material is imported, deleted and reimported with the aws command', async () => {
+  const { code, stdout, stderr } = await runShell(`bash '${root}/examples/shell/import-key.sh'`, {
     cwd: folder,
     env: { ...clientEnvironment(server), AWS_DEFAULT_OUTPUT: 'json' },
   });

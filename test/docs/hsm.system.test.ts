@@ -1,20 +1,24 @@
-/** Runs the shell blocks of the pages about HSMs on one cluster, in one shell, as a reader would. */
+/** Runs docs/use/hsm.md and the scripts of examples/hsm on one cluster. */
 import assert from 'node:assert/strict';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { clientEnvironment } from '../clients/environment.ts';
-import { lockholmFunction, longWay, runShell, shellBlocks } from '../support/documents.ts';
+import { clientEnvironment, root } from '../clients/environment.ts';
+import { lockholmFunction, runShell, shellBlocks } from '../support/documents.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 
 await requirePrograms('python-clients', 'bash', 'openssl');
 
-/** "On the server's machine `--cluster-id` finds them all." */
+/** Each script runs in its own shell, without the variables of the others. */
+const example = (name: string): string => `bash '${root}/examples/hsm/${name}.sh'`;
+const onCluster = (script: string): string => `(source '${root}/examples/hsm/common.sh'\n${script})`;
+/** On the server's machine, `--cluster-id` finds all HSMs. */
 const LOOKED_UP = '(unset LOCKHOLM_HSM; lockholm hsm info --cluster-id "$CLUSTER" | sed "s/^/found: /")';
-/** These commands follow the prose under "Back up a key that never comes back readable". */
+/** These commands continue with the keys of wrap-keys.sh. */
 const TRUSTED_WRAP = `
+export LOCKHOLM_HSM_USER=alice LOCKHOLM_HSM_PASSWORD="$(cat alice-password.txt)"
 wrap() { lockholm hsm key wrap aes-zero-pad --payload-filter "attr.label=$1" --wrapping-filter "attr.label=$2" --path "$1.$2"; }
 trust() {
   lockholm hsm key set-attribute --filter "attr.label=$1" --name trusted --value true --user admin --password-file admin-password.txt
@@ -27,11 +31,10 @@ lockholm hsm key unwrap aes-zero-pad --wrapping-filter attr.label=again --path l
 wrap back safe
 lockholm hsm key generate-symmetric aes --label leaky --usage wrap --unwrap-template extractable=true
 trust leaky`;
-/** The page about exports begins with a cluster of one HSM, which no key store uses. */
+/** export-to-kms.sh begins with a cluster of one HSM, which no key store uses. */
 const ONE_HSM = `
-aws kms disconnect-custom-key-store --custom-key-store-id "$STORE"
-awaitStore DISCONNECTED
-aws cloudhsmv2 delete-hsm --cluster-id "$CLUSTER" --hsm-id "$(second HsmId)"
+lockholm key-store disconnect payroll --json
+aws cloudhsmv2 delete-hsm --cluster-id "$CLUSTER" --hsm-id "$(cluster "Hsms[?AvailabilityZone=='us-east-1b']|[0].HsmId")"
 until [ "$(cluster 'length(Hsms)')" = 1 ]; do sleep 0.5; done`;
 const NEXT_PAGE = '=== next page ===';
 /** Without a timeout, a script would hang if the state that it waits for never came. */
@@ -47,14 +50,22 @@ before(async () => {
   server = await startServer();
   const script = [
     lockholmFunction,
+    'export -f lockholm',
+    example('create-cluster'),
+    example('renew-certificate'),
+    // The page relies on the saved profile. A reader would type this password.
+    '(export LOCKHOLM_HSM_PASSWORD="$(cat admin-password.txt)"',
     ...shellBlocks('docs/use/hsm.md'),
-    LOOKED_UP,
-    TRUSTED_WRAP,
+    ')',
+    example('wrap-keys'),
+    example('add-hsm'),
+    onCluster(LOOKED_UP),
+    onCluster(TRUSTED_WRAP),
     `echo '${NEXT_PAGE}'`,
-    ...longWay('docs/use/custom-key-store.md'),
-    ONE_HSM,
+    example('key-store'),
+    onCluster(ONE_HSM),
     `echo '${NEXT_PAGE}'`,
-    ...longWay('docs/use/hsm-to-kms.md'),
+    example('export-to-kms'),
   ];
   const { code, stdout, stderr } = await runShell(script.join('\n'), {
     cwd: folder,
@@ -96,7 +107,7 @@ test('the commands guide a backup under a trusted key', () => {
   assert.match(shown, /Wrapped into back\.safe/);
 });
 
-test('a key store is made, used, disconnected and connected as the page says', async () => {
+test('a key store is made, used, disconnected and connected with the aws command', async () => {
   const [, shown = ''] = pages;
   assert.match(shown, /^AWS_CLOUDHSM\tcks-[0-9a-f]{17}\tEnabled$/m);
   assert.match(shown, /GENERATE_KEY +ok +kmsuser/);

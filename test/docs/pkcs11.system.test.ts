@@ -69,6 +69,14 @@ const tool = (lines: readonly string[], module = clientModule(), more = {}): Pro
     ...more,
   });
 
+/** Uses the page's key for PKCS#1 v1.5. */
+const DECRYPT_MAIL = String.raw`
+token --read-object --type pubkey --id 05 -o mail.der
+openssl x509 -new -subj /CN=mail -force_pubkey mail.der -CA ca.crt -out mail.crt \
+  -engine pkcs11 -CAkeyform engine -CAkey 'pkcs11:object=ca;type=private' -passin env:PIN
+echo 'decrypted in an HSM' | openssl cms -encrypt -aes256 -binary -out mail.cms mail.crt
+openssl cms -decrypt -in mail.cms -recip mail.crt -engine pkcs11 -keyform engine -inkey 'pkcs11:object=mail;type=private' -passin env:PIN`;
+
 let shown: string;
 before(
   async () => {
@@ -76,6 +84,7 @@ before(
       .join('\n')
       .replace(' &\n', ' > bridge.log 2>&1 & echo $! > bridge.pid\n')
       .replace(/\/usr\/lib\S+client\.so/, clientModule())
+      .replace('alice-password.txt', 'alice.txt')
       .replaceAll(':8443', `:${port}`)
       // Without root, nginx cannot write to the folders that it was built with.
       .replace('access_log off;', (line) =>
@@ -84,7 +93,7 @@ before(
           line,
         ),
       );
-    shown = await run(page);
+    shown = await run(page + DECRYPT_MAIL);
   },
   { timeout: 120_000 },
 );
@@ -184,11 +193,7 @@ const [provider = process.env.PKCS11_PROVIDER] = globSync('/usr/lib{,64,/*-linux
 test('with pkcs11-provider, OpenSSL generates a key and nginx loses no handshake', {
   skip: !provider && 'needs pkcs11-provider',
 }, async () => {
-  const page = readFileSync(new URL('../../docs/use/pkcs11.md', import.meta.url), 'utf8');
-  const settings = page.slice(
-    page.indexOf('openssl_conf ='),
-    page.indexOf('\n```', page.indexOf('openssl_conf =')),
-  );
+  const settings = readFileSync(new URL('../../examples/hsm/provider.cnf', import.meta.url), 'utf8');
   files.write(
     'provider.cnf',
     settings

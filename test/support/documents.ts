@@ -14,11 +14,8 @@ const blocksOf = (text = ''): readonly string[] =>
 /** The shell blocks of a Markdown file, in order. */
 export const shellBlocks = (file: string): readonly string[] => blocksOf(read(file));
 
-const ways = (file: string): readonly string[] => read(file).split('\n## What this does\n');
-/** The script before the heading "What this does". */
-export const shortWay = (file: string): string => blocksOf(ways(file)[0]).join('\n');
-/** The shell blocks after that heading. */
-export const longWay = (file: string): readonly string[] => blocksOf(ways(file)[1]);
+/** The shell blocks of a Markdown file, as one script. */
+export const shellScript = (file: string): string => shellBlocks(file).join('\n');
 
 export interface Run {
   readonly code: number | null;

@@ -43,7 +43,16 @@ export function registerLifeCycle(group: Command): void {
 const describe = async (api: ApiClient, KeyId: string): Promise<Key> =>
   assertDefined((await api.call(kms, 'DescribeKey', { KeyId })).KeyMetadata, 'key');
 
-const rotate: Change = async (api, { KeyId }, name) => {
+const rotate: Change = async (api, { KeyId, Origin, CustomKeyStoreId }, name, options) => {
+  if (Origin === 'AWS_CLOUDHSM') {
+    // The advice also helps a caller who may not describe the store.
+    const found = await api.call(kms, 'DescribeCustomKeyStores', { CustomKeyStoreId }).catch(() => undefined);
+    const store = found?.CustomKeyStores?.[0]?.CustomKeyStoreName ?? 'STORE';
+    throw new Failure(`${name} is in HSMs, so it cannot be rotated. Create a new key, and move your objects to it:
+  ${commandLine(options, 'key', 'create', 'NEW_KEY', '--key-store', store)}
+  ${commandLine(options, 'key', 'rekey', 's3://BUCKET', '--key', 'NEW_KEY')}
+Keep the old key while volumes, earlier versions of objects or other data still need it.`);
+  }
   await api.call(kms, 'RotateKeyOnDemand', { KeyId });
   return `${name} was rotated. Existing data stays under its earlier material.`;
 };

@@ -7,7 +7,7 @@ import { after, before, test } from 'node:test';
 import type { AwsReport } from '../../../src/custody/aws/judge/report.ts';
 import { clientEnvironment } from '../../clients/environment.ts';
 import { HsmUser } from '../../support/cloudhsm.ts';
-import { lockholmFunction, runShell, shortWay } from '../../support/documents.ts';
+import { lockholmFunction, runShell, shellScript } from '../../support/documents.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer, type TestServer } from '../../support/server.ts';
 import { refuseEachCall } from './support.ts';
@@ -36,7 +36,7 @@ async function mustRun(script: string): Promise<string> {
 }
 
 test('the cheap way comes first, and names the key, the emptied cluster and the bucket', async () => {
-  await mustRun(`lockholm key-store create vault\n${shortWay('docs/use/hsm-to-kms.md')}
+  await mustRun(`lockholm key-store create vault\n${shellScript('docs/use/hsm-to-kms.md')}
 aws s3 mb s3://payroll
 aws s3api put-bucket-encryption --bucket payroll --server-side-encryption-configuration \\
   '{"Rules":[{"ApplyServerSideEncryptionByDefault":{"SSEAlgorithm":"aws:kms","KMSMasterKeyID":"alias/archive"}}]}'
