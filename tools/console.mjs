@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { ensureInstalled, npm } from './install.mjs';
+import { ensureInstalled, ensurePackageInstalled, hasStamp } from './install.mjs';
 import { Failure, inRoot, main, pinnedNode, run } from './project.mjs';
 
 const inConsole = (...parts) => inRoot('console', ...parts);
@@ -18,8 +18,6 @@ const filesIn = (folder) =>
 const digestOf = (files) =>
   files.reduce((hash, file) => hash.update(readFileSync(file)), createHash('sha256')).digest('hex');
 
-const hasStamp = (file, digest) => existsSync(file) && readFileSync(file, 'utf8') === digest;
-
 /** The console imports the shapes and a few helpers from src/core/. */
 const sourceDigest = () =>
   digestOf([
@@ -30,17 +28,7 @@ const sourceDigest = () =>
 
 const isConsoleBuilt = () => hasStamp(join(consoleFiles, '.sources'), sourceDigest());
 
-export async function ensureConsoleInstalled() {
-  const stamp = inConsole('node_modules', '.installed-lock');
-  const digest = digestOf([inConsole('package-lock.json')]);
-  if (hasStamp(stamp, digest)) return;
-  const options = ['--include=dev', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'];
-  const { code, output } = await npm(['ci', '--prefix', inConsole(), ...options], { capture: true });
-  if (code !== 0) throw new Failure(`The console's dependencies could not be installed:\n${output}`);
-  // The file is replaced, not rewritten, because a copy of node_modules may share it by a hard link.
-  rmSync(stamp, { force: true });
-  writeFileSync(stamp, digest);
-}
+export const ensureConsoleInstalled = () => ensurePackageInstalled('console');
 
 /** The build is moved into place when it is complete, so that a running server never reads a part of it. */
 export async function ensureConsoleBuilt() {

@@ -3,32 +3,44 @@
  * unchanged, and fails if running programs are using this clone's node_modules.
  */
 import { createHash } from 'node:crypto';
-import { existsSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
 import { Failure, inRoot, pinnedNode, run } from './project.mjs';
 
 const modules = inRoot('node_modules');
 const stamp = inRoot('node_modules', '.installed-lock');
+const INSTALL = ['ci', '--include=dev', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'];
+
+const lockDigest = (folder) =>
+  createHash('sha256')
+    .update(readFileSync(inRoot(folder, 'package-lock.json')))
+    .digest('hex');
+
+/** Whether `file` exists and contains `digest`. */
+export const hasStamp = (file, digest) => existsSync(file) && readFileSync(file, 'utf8') === digest;
 
 export const ensureInstalled = async () => {
-  const lock = createHash('sha256')
-    .update(readFileSync(inRoot('package-lock.json')))
-    .digest('hex');
-  if (existsSync(pinnedNode) && existsSync(stamp) && readFileSync(stamp, 'utf8') === lock) return;
+  const lock = lockDigest('.');
+  if (existsSync(pinnedNode) && hasStamp(stamp, lock)) return;
   await refuseWhileRunning();
   console.log('Installing what package-lock.json pins, Node itself included (npm ci) ...');
   const started = Date.now();
-  const { code } = await npm([
-    'ci',
-    '--include=dev',
-    '--ignore-scripts',
-    '--no-audit',
-    '--no-fund',
-    '--loglevel=error',
-  ]);
+  const { code } = await npm(INSTALL);
   if (code !== 0) throw new Failure(`npm ci failed (exit code ${code}); its messages are above.`);
   await checkPinnedNode();
   writeFileSync(stamp, lock);
   console.log(`Installed in ${((Date.now() - started) / 1000).toFixed(1)} s.`);
+};
+
+/** Installs the dependencies of a package with its own lock file, such as `console`, unless they are up to date. */
+export const ensurePackageInstalled = async (folder) => {
+  const file = inRoot(folder, 'node_modules', '.installed-lock');
+  const lock = lockDigest(folder);
+  if (hasStamp(file, lock)) return;
+  const { code, output } = await npm([...INSTALL, '--prefix', inRoot(folder)], { capture: true });
+  if (code !== 0) throw new Failure(`The ${folder}'s dependencies could not be installed:\n${output}`);
+  // The file is replaced, not rewritten, because a copy of node_modules may share it by a hard link.
+  rmSync(file, { force: true });
+  writeFileSync(file, lock);
 };
 
 /**

@@ -1,0 +1,42 @@
+import { defineConfig } from 'vitepress';
+import { readSidebar, slugify } from '../pages.mjs';
+
+export default defineConfig({
+  title: 'Lockholm',
+  description: "AWS's encryption stack on a machine of your own",
+  srcDir: 'pages',
+  outDir: 'dist',
+  head: [['link', { rel: 'icon', href: '/icon.svg' }]],
+  ignoreDeadLinks: 'localhostLinks',
+  // The documents are plain Markdown, in which angle brackets and braces are text.
+  markdown: {
+    html: false,
+    attrs: false,
+    anchor: { slugify },
+    languageAlias: { conf: 'ini', haproxy: 'ini' },
+  },
+  // The search index is one large file, which is loaded at the first search.
+  vite: { build: { chunkSizeWarningLimit: 2000 } },
+  themeConfig: {
+    logo: '/icon.svg',
+    nav: [
+      { text: 'Ideas', link: '/docs/ideas' },
+      { text: 'All guides', link: '/docs/' },
+      { text: 'Security', link: '/SECURITY' },
+    ],
+    sidebar: readSidebar(),
+    search: {
+      provider: 'local',
+      options: {
+        detailedView: true,
+        miniSearch: {
+          searchOptions: {
+            combineWith: 'AND',
+            // Guides come before internals and history.
+            boostDocument: (id) => (/internals|CHANGELOG/.test(id) ? 0.3 : 1),
+          },
+        },
+      },
+    },
+  },
+});

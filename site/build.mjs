@@ -1,0 +1,17 @@
+/** Builds the site, and serves it if `--serve` is given. `npm run docs` starts this on the pinned Node. */
+import { join } from 'node:path';
+import { preview } from 'vite';
+import { build } from 'vitepress';
+import { main } from '../tools/project.mjs';
+import { collectPages } from './pages.mjs';
+
+const root = import.meta.dirname;
+
+await main(async () => {
+  collectPages(join(root, 'pages'));
+  await build(root);
+  console.log('The site is in site/dist/.');
+  // VitePress's own preview would listen on every address.
+  if (process.argv.includes('--serve'))
+    (await preview({ root, appType: 'mpa', preview: { host: '127.0.0.1' } })).printUrls();
+});

@@ -1,0 +1,38 @@
+/** Takes the README's picture: the console's first screen, on a real server of a German company at a US provider. */
+import { execFileSync } from 'node:child_process';
+import { mkdtempDisposable } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { consoleUrlOf, launchBrowser, rootCredentials, signIn } from '../test/support/console.ts';
+import { lockholmMain } from '../test/support/environment.ts';
+import { startServer } from '../test/support/server.ts';
+
+const path = join(import.meta.dirname, '..', 'docs', 'images', 'who-could-read-it.png');
+
+await using closing = new AsyncDisposableStack();
+const folder = closing.use(await mkdtempDisposable(join(tmpdir(), 'lockholm-picture-'))).path;
+const parties = ['--self-hosted', '000000000000', '--provider', 'Example Cloud'];
+const laws = ['--law', 'Example Cloud=US', '--law', 'owner=DE'];
+execFileSync(process.execPath, [lockholmMain, 'custody', 'declare', ...parties, ...laws], {
+  cwd: folder,
+  stdio: 'pipe',
+});
+
+const server = await startServer({
+  args: ['--config', join(folder, 'lockholm.yaml'), '--console-listen', '127.0.0.1:0'],
+});
+closing.defer(async () => void (await server.stop()));
+const browser = closing.use(await launchBrowser());
+
+// A narrow window keeps the text legible at the width of a README.
+const page = await browser.newPage({
+  viewport: { width: 1240, height: 900 },
+  deviceScaleFactor: 1.5,
+  reducedMotion: 'reduce',
+});
+await page.goto(await consoleUrlOf(server));
+await signIn(page, rootCredentials(server));
+await page.getByText('The US government can order Example Cloud').waitFor();
+await page.evaluate('document.fonts.ready');
+await page.screenshot({ path, fullPage: true });
+console.log(`Wrote ${path}`);
