@@ -71,11 +71,12 @@ const secret = (name: string) => join(folder, 'lockholm-secrets', clusterId, nam
 const printedCommand = (message = '') => message.slice(message.indexOf('lockholm hsm '));
 const ALICE = 'export LOCKHOLM_HSM_USER=alice LOCKHOLM_HSM_PASSWORD=$(cat alice-password.txt)\n';
 
-test('the README leads to an object under a key in HSMs, and its custody answer, in six commands', async () => {
-  const block = shellBlocks('README.md').find((each) => each.includes('key-store create')) ?? '';
+test('the first steps lead to an object under a key in HSMs, and its custody answer, in six commands', async () => {
+  const block =
+    shellBlocks('docs/try/first-steps.md').find((each) => each.includes('key-store create')) ?? '';
   assert.ok(block.trim().split('\n').length <= 6);
   writeFileSync(join(folder, 'README.md'), 'attack at dawn');
-  const shown = await run(`unset AWS_CONFIG_FILE AWS_SHARED_CREDENTIALS_FILE\n${block}`);
+  const shown = await run(block);
   clusterId = (await requireStore(api, 'vault')).CloudHsmClusterId;
   const { headers, body } = await api.s3({ method: 'GET', bucket: 'reports', key: 'README.md' });
   assert.equal(body.toString(), 'attack at dawn');

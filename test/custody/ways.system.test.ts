@@ -184,13 +184,10 @@ test('the steps to a server on your own machine give the promised level', async 
   assert.deepEqual(await searchBucket(store, bucket, [Body]), []);
 });
 
-test('the table in the README has the expected answers', async () => {
-  const readme = await readFile(join(import.meta.dirname, '..', '..', 'README.md'), 'utf8');
-  const rows = readme.split('\n').filter((line) => line.includes('| Only through you |'));
-  assert.deepEqual(
-    rows.map((line) => line.split(/ ?\| ?/).slice(2, -1)),
-    [3, 4, 5, 6, 7].map((way) => [PROVIDER, HOME, ...Object.values(always)].map((column) => column[way])),
-  );
+test('the table in docs/ideas.md has the expected answers', async () => {
+  const page = await readFile(join(import.meta.dirname, '..', '..', 'docs', 'ideas.md'), 'utf8');
+  const answers = [...page.matchAll(/^\| \d\. .*\| ([^|]+) \|$/gm)].map(([, answer]) => answer);
+  assert.deepEqual(answers, PROVIDER);
 });
 
 const OTHER_DISK = '/dev/shm';

@@ -19,6 +19,7 @@ import { runShell, shellBlocks } from '../support/documents.ts';
 import { programEnvironment } from '../support/environment.ts';
 import { reservePorts } from '../support/free-address.ts';
 import { requirePrograms, skipWithout } from '../support/programs.ts';
+import { readmeBlock } from '../support/readme.ts';
 
 await requirePrograms('bash', 'ssh-keygen', 'tar', 'age', 'python-clients');
 const home = realpathSync(mkdtempSync(join(tmpdir(), 'lockholm-production-')));
@@ -30,12 +31,15 @@ const url = `https://127.0.0.2:${port}`;
 const disks = ['server', 'mnt/seal', 'mnt/backups', 'media/safe'].map(at);
 for (const folder of [...disks, at('bin')]) mkdirSync(folder, { recursive: true, mode: 0o700 });
 
-execFileSync(process.execPath, ['tools/package.mjs', '--compression', '0', '--out', at('opt')], {
-  cwd: root,
-});
-execFileSync('sh', ['-c', 'tar -xzf *-without-node.tgz --strip-components 1 && rm *.tgz'], {
-  cwd: at('opt'),
-});
+// The README's commands install the package. Flags answer the questions of its `init`, which only shows its plan.
+const install = readmeBlock('npm run package')
+  .replaceAll('sudo ', '')
+  .replace('npm run package', '$& -- --compression 0 --out release/')
+  .replaceAll('release/', at('release/'))
+  .replaceAll('/opt/lockholm', at('opt'))
+  .replace('/usr/local/bin', home);
+const answers = `--folder ${at('plan')} --law DE --provider nobody --listen 127.0.0.1:0 --admin-listen 127.0.0.1:0`;
+execFileSync('bash', ['-ec', `PATH=${home}:$PATH\n${install} --dry-run ${answers}`], { cwd: root });
 
 const programs = {
   lockholm: `exec '${process.execPath}' --import '${import.meta.resolve('../support/separate-disks.ts')}' '${at('opt/dist/main.js')}' "$@"`,

@@ -1,12 +1,15 @@
+/** Runs the README's section on trying Lockholm, and docs/try/first-steps.md. */
 import assert from 'node:assert/strict';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { clientEnvironment } from '../clients/environment.ts';
-import { runShell, shellBlocks } from '../support/documents.ts';
-import { lockholmMain, programEnvironment } from '../support/environment.ts';
+import { lockholmFunction, runShell, shellBlocks } from '../support/documents.ts';
+import { programEnvironment } from '../support/environment.ts';
+import { reservePorts } from '../support/free-address.ts';
 import { requirePrograms } from '../support/programs.ts';
+import { checkSample, imitateClone, readmeBlock } from '../support/readme.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 
 await requirePrograms('python-clients', 'bash');
@@ -15,6 +18,7 @@ let server: TestServer;
 let folder: string;
 before(async () => {
   folder = await mkdtemp(join(tmpdir(), 'lockholm-readme-'));
+  imitateClone(folder);
   server = await startServer({ data: join(folder, 'data') });
 });
 after(async () => {
@@ -22,37 +26,52 @@ after(async () => {
   await rm(folder, { recursive: true, force: true });
 });
 
-const [commands = '', paste = '', firstMinutes = '', look = ''] = shellBlocks('README.md');
+const [firstSteps = '', look = ''] = shellBlocks('docs/try/first-steps.md');
 
-test('the two lines to paste name the files that the server wrote', async () => {
-  const { code, stdout, stderr } = await runShell(
-    `${paste}\ncat "$AWS_SHARED_CREDENTIALS_FILE" "$AWS_CONFIG_FILE"`,
-    { cwd: folder, env: programEnvironment },
-  );
-  assert.equal(code, 0, stderr);
-  assert.match(stdout, /aws_secret_access_key = /);
-  assert.ok(stdout.includes(server.endpoint));
+/** A new terminal has the `aws` command, but no settings for it. */
+const newTerminal = () => ({
+  ...programEnvironment,
+  PATH: clientEnvironment(server).PATH ?? '',
+  HOME: folder,
 });
 
-test('the first five minutes work with the stock aws command, across a kill -9', async () => {
-  const env = clientEnvironment(server);
-  const { code, stdout, stderr } = await runShell(firstMinutes, { cwd: folder, env });
+test('a second terminal stores a file under a new key, and gets the sample answer', async () => {
+  const block = readmeBlock('custody ask');
+  const { code, stdout, stderr } = await runShell(block, { cwd: folder, env: newTerminal() });
+  assert.equal(code, 3, stderr);
+  checkSample(block, stdout);
+});
+
+test('the server for tests accepts any access key', async () => {
+  const address = `127.0.0.1:${await reservePorts()}`;
+  const { code, stdout, stderr } = await runShell(
+    `${readmeBlock('--dev')} --listen ${address} --console-listen off > dev.log &
+    trap 'kill $!; wait' EXIT
+    until grep -qs ${address} dev.log; do kill -0 $!; sleep 0.1; done
+    AWS_ACCESS_KEY_ID=any AWS_SECRET_ACCESS_KEY=any aws kms create-key --region us-east-1 --endpoint-url http://${address}`,
+    { cwd: folder, env: newTerminal() },
+  );
   assert.equal(code, 0, stderr);
-  assert.equal(stdout.split('attack at dawn').length, 3, 'decrypted before and after the rotation');
+  assert.match(stdout, /"KeyState": "Enabled"/);
+});
+
+test('the first steps work with the stock aws command, across a kill -9', async () => {
+  const env = clientEnvironment(server);
+  const { code, stdout, stderr } = await runShell(firstSteps, { cwd: folder, env });
+  assert.equal(code, 0, stderr);
+  assert.match(stdout, /attack at dawn$/);
   assert.ok(!(await readFile(join(folder, 'secret.enc'))).includes('attack'));
 
   const { port } = new URL(server.endpoint);
   await server.kill();
   server = await startServer({ data: join(folder, 'data'), listen: `127.0.0.1:${port}` });
-  const decrypt = firstMinutes.slice(firstMinutes.lastIndexOf('aws kms decrypt'));
+  const decrypt = firstSteps.slice(firstSteps.lastIndexOf('aws kms decrypt'));
   const again = await runShell(decrypt, { cwd: folder, env });
   assert.equal(again.stdout, 'attack at dawn', again.stderr);
 });
 
 test('the inspection commands show what happened', async () => {
-  const lockholm = `${process.execPath} ${lockholmMain}`;
-  const script = look.replaceAll('npm run -s lockholm --', lockholm);
-  const { code, stdout, stderr } = await runShell(script, {
+  const { code, stdout, stderr } = await runShell(`${lockholmFunction}\n${look}`, {
     cwd: folder,
     env: programEnvironment,
   });
@@ -65,7 +84,9 @@ test('the two commands match the scripts in package.json', async () => {
   const { scripts } = JSON.parse(
     await readFile(join(import.meta.dirname, '..', '..', 'package.json'), 'utf8'),
   );
-  const named = [...commands.matchAll(/^npm (?:run )?(\S+)/gm)].map(([, name]) => name ?? '');
+  const named = [...readmeBlock('npm run up').matchAll(/^npm (?:run )?(\S+)/gm)].map(
+    ([, name]) => name ?? '',
+  );
   assert.deepEqual(named, ['up', 'test']);
   for (const name of named) assert.ok(name in scripts);
 });

@@ -85,6 +85,15 @@ test('files are short', () => {
   for (const path of Object.keys(longFiles)) assert.ok(long.includes(path), `${path} is not long any more`);
 });
 
+test('each guide and reference page is in docs/README.md, and so in the sidebar of the site', () => {
+  const index = read('docs/README.md');
+  const pages = projectFiles().filter((path) => /^docs\/(?!internals\/|README).*\.md$/.test(path));
+  assert.deepEqual(
+    pages.filter((path) => !index.includes(`(${posix.relative('docs', path)})`)),
+    [],
+  );
+});
+
 for (const folder of ['docs/internals/formats', 'docs/internals/decisions']) {
   test(`each page of ${folder} is in its index`, () => {
     const index = `${folder}/README.md`;

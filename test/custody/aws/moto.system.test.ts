@@ -14,6 +14,7 @@ import { lockholmFunction, runShell, shellBlocks } from '../../support/documents
 import { programEnvironment } from '../../support/environment.ts';
 import { reservePorts } from '../../support/free-address.ts';
 import { inVenv, requirePrograms } from '../../support/programs.ts';
+import { checkSample, imitateClone, readmeBlock } from '../../support/readme.ts';
 import { OTHER, refuseEachCall } from './support.ts';
 
 await requirePrograms('moto', 'bash');
@@ -136,6 +137,19 @@ test('roles make one report, whose accounts are not outsiders to each other', as
     both.findings.filter(({ kind }) => kind === 'other-accounts'),
     [],
   );
+});
+
+test('the commands of the README give its sample, and a page about the account', async () => {
+  imitateClone(cwd);
+  const block = readmeBlock('custody aws');
+  const script = block.replace('--html', '--region us-east-1 --html');
+  const { code, stdout, stderr } = await runShell(script, {
+    cwd,
+    env: { ...env, npm_config_update_notifier: 'false' },
+  });
+  assert.equal(code, 3, stderr);
+  checkSample(block, stdout);
+  assert.match(read('report.html'), /owned-bucket/);
 });
 
 test('a Region that the account does not have gives one sentence', async () => {
