@@ -1,4 +1,5 @@
 /** Takes the README's picture: the console's first screen, on a real server of a German company at a US provider. */
+import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { mkdtempDisposable } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -7,6 +8,7 @@ import { consoleUrlOf, launchBrowser, rootCredentials, signIn } from '../test/su
 import { lockholmMain } from '../test/support/environment.ts';
 import { startServer } from '../test/support/server.ts';
 
+const MARGIN = 9;
 const path = join(import.meta.dirname, '..', 'docs', 'images', 'who-could-read-it.png');
 
 await using closing = new AsyncDisposableStack();
@@ -24,9 +26,8 @@ const server = await startServer({
 closing.defer(async () => void (await server.stop()));
 const browser = closing.use(await launchBrowser());
 
-// A narrow window keeps the text legible at the width of a README.
 const page = await browser.newPage({
-  viewport: { width: 1240, height: 900 },
+  viewport: { width: 1420, height: 900 },
   deviceScaleFactor: 1.5,
   reducedMotion: 'reduce',
 });
@@ -34,5 +35,10 @@ await page.goto(await consoleUrlOf(server));
 await signIn(page, rootCredentials(server));
 await page.getByText('The US government can order Example Cloud').waitFor();
 await page.evaluate('document.fonts.ready');
-await page.screenshot({ path, fullPage: true });
+// The picture has only the question and its table, so that it is legible in the README's first screen.
+const title = (await page.getByRole('heading', { level: 1 }).boundingBox()) ?? assert.fail('no heading');
+const table = (await page.locator('.ways').boundingBox()) ?? assert.fail('no table');
+const [x, y] = [table.x - MARGIN, title.y - MARGIN];
+const clip = { x, y, width: table.width + 2 * MARGIN, height: table.y + table.height + MARGIN - y };
+await page.screenshot({ path, clip });
 console.log(`Wrote ${path}`);

@@ -3,7 +3,7 @@ import { readSidebar, slugify } from '../pages.mjs';
 
 export default defineConfig({
   title: 'Lockholm',
-  description: "AWS's encryption stack on a machine of your own",
+  description: "A self-hosted replacement for AWS's encryption services",
   srcDir: 'pages',
   outDir: 'dist',
   head: [['link', { rel: 'icon', href: '/icon.svg' }]],
