@@ -8,7 +8,7 @@ import { consoleUrlOf, launchBrowser, rootCredentials, signIn } from '../test/su
 import { lockholmMain } from '../test/support/environment.ts';
 import { startServer } from '../test/support/server.ts';
 
-const MARGIN = 9;
+const MARGIN = 14;
 const path = join(import.meta.dirname, '..', 'docs', 'images', 'who-could-read-it.png');
 
 await using closing = new AsyncDisposableStack();
@@ -39,6 +39,6 @@ await page.evaluate('document.fonts.ready');
 const title = (await page.getByRole('heading', { level: 1 }).boundingBox()) ?? assert.fail('no heading');
 const table = (await page.locator('.ways').boundingBox()) ?? assert.fail('no table');
 const [x, y] = [table.x - MARGIN, title.y - MARGIN];
-const clip = { x, y, width: table.width + 2 * MARGIN, height: table.y + table.height + MARGIN - y };
+const clip = { x, y, width: table.width + 2 * MARGIN, height: table.y + table.height + MARGIN / 2 - y };
 await page.screenshot({ path, clip });
 console.log(`Wrote ${path}`);
