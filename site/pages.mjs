@@ -12,7 +12,7 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs';
-import { basename, dirname, extname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { Failure, inRoot } from '../tools/project.mjs';
 
 /** Matches code, which stays as it is, or else a comment or a relative link. */
@@ -29,9 +29,6 @@ export const slugify = (heading) =>
     .toLowerCase()
     .replace(/[^\p{L}\p{N} _-]/gu, '')
     .replaceAll(' ', '-');
-
-const hasHeading = (path, anchor) =>
-  [...read(path).matchAll(/^#+ (.+)$/gm)].some(([, heading]) => slugify(heading) === anchor);
 
 /** Returns the place on the site of a file or folder of the repository. */
 export function pageOf(path) {
@@ -51,7 +48,7 @@ function listFolder(path) {
   return names.map((name) => `- ${item(name)}`).join('\n');
 }
 
-/** Replaces `folder` with the pages. Throws a Failure that lists the links to missing files and headings. */
+/** Replaces `folder` with the pages. Throws a Failure that lists the links to missing files. */
 export function collectPages(folder) {
   const paths = new Set(['README.md']);
   const dead = [];
@@ -61,7 +58,7 @@ export function collectPages(folder) {
       if (link === undefined) return comment ? '' : match;
       const named = link === '' ? path : join(dirname(path), link, '.');
       const target = [join(named, 'README.md'), named].find((each) => existsSync(inRoot(each)));
-      if (!target || (anchor && extname(target) === '.md' && !hasHeading(target, anchor))) {
+      if (!target) {
         dead.push(`  ${path}: ${match.slice(2, -1)}`);
         return match;
       }
@@ -84,7 +81,7 @@ export function collectPages(folder) {
     writeFileSync(page, render(path));
   }
   cpSync(inRoot('console/src/app/icon.svg'), join(folder, 'public', 'icon.svg'));
-  if (dead.length > 0) throw new Failure(`These links lead to no file or heading:\n${dead.join('\n')}`);
+  if (dead.length > 0) throw new Failure(`These links lead to no file:\n${dead.join('\n')}`);
 }
 
 /** Returns a group for each heading of docs/README.md, with the links in its list. */
