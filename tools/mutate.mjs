@@ -5,6 +5,7 @@
 import { execFileSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { cpSync, existsSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
 import { join, relative } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { applyMutant, drawSample, findReaching, judge } from './coverage/mutants.mjs';
@@ -14,7 +15,7 @@ import { cached, criticalFolders, isWithin, listSources, textOf } from './covera
 import { Failure, inRoot, main, root } from './project.mjs';
 
 const USAGE =
-  'npm run mutate -- [--sample N] [--seed S] [--budget SECONDS] [--only NUMBER] [--list] [FOLDER...]';
+  'npm run mutate -- [--sample N] [--seed S] [--budget SECONDS] [--jobs N] [--only NUMBER] [--list] [FOLDER...]';
 const VERDICTS = ['caught', 'survived', 'not reached', 'gave up'];
 
 function readSources(folders) {
@@ -69,24 +70,37 @@ function describe({ number, path, start, kind }, note) {
   return `#${number} ${path}:${line} ${kind}: ${note}\n      ${textOf(path).split('\n')[line - 1].trim()}`;
 }
 
-async function judgeAll(mutants, budget) {
-  const run = await createRunner();
-  const passesUnchanged = cached(async (test) => (await run(test)).outcome === 'passed');
+async function judgeAll(mutants, budget, jobs) {
+  const queue = mutants.values();
+  const unchanged = new Map();
   const lists = new Map(VERDICTS.map((verdict) => [verdict, []]));
-  for (const mutant of mutants) {
-    const runMutated = (test) => run(test, mutant);
-    const { verdict, reason } = await judge(mutant.tests, budget, { runMutated, passesUnchanged });
-    console.log(describe(mutant, `${verdict} (${reason})`));
-    lists.get(verdict).push(describe(mutant, reason));
-  }
+  const work = async () => {
+    const run = await createRunner();
+    const passesUnchanged = async (test) =>
+      (await unchanged.getOrInsertComputed(test, () => run(test))).outcome === 'passed';
+    for (const mutant of queue) {
+      const runMutated = (test) => run(test, mutant);
+      const { verdict, reason } = await judge(mutant.tests, budget, { runMutated, passesUnchanged });
+      console.log(describe(mutant, `${verdict} (${reason})`));
+      lists.get(verdict).push(describe(mutant, reason));
+    }
+  };
+  await Promise.all(Array.from({ length: Math.min(jobs, mutants.length) }, work));
   for (const [verdict, list] of lists)
     if (verdict !== 'caught' && list.length > 0) console.log(`\n${verdict}:\n  ${list.join('\n  ')}`);
   console.log(`\n${[...lists].map(([verdict, { length }]) => `${length} ${verdict}`).join(', ')}.`);
 }
 
 await main(async () => {
-  const defaults = { sample: 50, seed: randomInt(1, 1e9), budget: 300, only: 0, list: false };
-  const { sample, seed, budget, only, list, positionals } = readArguments(USAGE, defaults);
+  const defaults = {
+    sample: 50,
+    seed: randomInt(1, 1e9),
+    budget: 300,
+    jobs: availableParallelism(),
+    only: 0,
+    list: false,
+  };
+  const { sample, seed, budget, jobs, only, list, positionals } = readArguments(USAGE, defaults);
   const drawn = drawSample(readSources(positionals.length > 0 ? positionals : criticalFolders), sample, seed);
   if (only > drawn.mutants.length) throw new Failure(`--only takes a number up to ${drawn.mutants.length}.`);
   const results = readResults();
@@ -102,5 +116,5 @@ await main(async () => {
   }
   exitOnSignals();
   const tests = mutants.flatMap((mutant) => mutant.tests.map(({ test }) => test));
-  await withPrerequisites(tests, () => judgeAll(mutants, budget));
+  await withPrerequisites(tests, () => judgeAll(mutants, budget, jobs));
 });

@@ -57,11 +57,15 @@ export function drawSample(sources, size, seed) {
   return { total: all.length, mutants: all.sort((a, b) => (a.rank < b.rank ? -1 : 1)).slice(0, size) };
 }
 
-/** Returns the results of the tests that reach a mutant, cheapest first. If its file has changed, all that used it count. */
+/**
+ * Returns the results of the tests that reach a mutant. If its file has changed, all that used it count. Cheap tests
+ * come first, and those that run most of the file, because they are likely to be about it.
+ */
 export function findReaching({ path, trigger }, results) {
   const index = pointsOf(path).findIndex(({ start, minus }) => start === trigger && !minus);
   const isReaching = (source) => source && (source.hash !== hashOf(path) || source.points.includes(index));
-  return results.filter(({ sources }) => isReaching(sources[path])).sort((a, b) => a.seconds - b.seconds);
+  const cost = ({ seconds, sources }) => seconds / (sources[path].points.length + 1) ** 6;
+  return results.filter(({ sources }) => isReaching(sources[path])).sort((a, b) => cost(a) - cost(b));
 }
 
 /** Runs tests until one fails that passes without the mutant. A mutant has survived only if all of them passed. */

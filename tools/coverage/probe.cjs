@@ -81,8 +81,9 @@ function watchKills() {
   };
 }
 
-/** Returns Node's flags for a child. Tests of the sandbox itself get it as it is shipped. */
+/** Returns Node's flags for a child. Tests of the sandbox itself get it as it is shipped, and a test runner gets no probe. */
 function flagsFor(args) {
+  if (args.includes('--test')) return [];
   if (!args.includes('--permission')) return [preload];
   if (process.argv[1]?.endsWith('/sandbox.test.ts')) return [];
   return args.some((arg) => /\/(?:engine|hsm)\/main\.[jt]s$/.test(arg)) ? [...sandboxGrants, preload] : [];
