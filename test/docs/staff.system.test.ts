@@ -6,6 +6,7 @@ import { chmodSync, chownSync, mkdtempSync, readFileSync, rmSync, writeFileSync 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { parse } from 'yaml';
 import { ApiClient } from '../../src/cli/api-client.ts';
 import { callUnchecked } from '../../src/cli/operator-client.ts';
 import * as kms from '../../src/core/shapes/kms.ts';
@@ -22,8 +23,8 @@ const [NOBODY, STAFF_GROUP] = [65534, 64123];
 const units = ['socket', 'service'].map((kind) => join(root, 'packaging', `lockholm-staff.${kind}`));
 const server = await startRunning();
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-staff-'));
-const here = (text: string) =>
-  text.replaceAll('/run/lockholm-staff', folder).replaceAll('/var/lib/lockholm', server.data);
+const { data } = parse(readFileSync(join(root, 'packaging', 'lockholm.yaml'), 'utf8')) as { data: string };
+const here = (text: string) => text.replaceAll('/run/lockholm-staff', folder).replaceAll(data, server.data);
 const settingOf = (name: string): string =>
   here(new RegExp(`^${name}=(.*)$`, 'm').exec(units.map((path) => readFileSync(path)).join(''))?.[1] ?? '');
 
