@@ -2,50 +2,66 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
-import { rm, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
+import { dirname, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { BackupError } from '../../src/backup/errors.ts';
 import { carryOut } from '../../src/backup/recover/choose.ts';
 import { type ReconcilerParts, rollPartsFor } from '../../src/backup/recover/newest-point.ts';
 import { noteGap, readPendingGap } from '../../src/backup/recover/pending-gap.ts';
 import { Reconciler, type Testimony } from '../../src/backup/recover/reconciler.ts';
+import { isReplacing, readyPath, replaceData } from '../../src/backup/recover/replace-data.ts';
 import {
+  applyPoints,
   claimRepository,
+  DivergedError,
   findMissed,
   mayLeave,
   type RollParts,
 } from '../../src/backup/recover/roll-forward.ts';
+import { isHeld, keepHeldData, refuseHeld, storeHold } from '../../src/backup/recover/stored-hold.ts';
 import type { StoredState } from '../../src/backup/recover/stored-state.ts';
 import { ArchiveWriter, openPoint } from '../../src/backup/repository/archive.ts';
 import { pointName } from '../../src/backup/repository/repository.ts';
+import { readPendingRestore } from '../../src/backup/restore/pending-restore.ts';
+import { syncTree } from '../../src/backup/restore/target-files.ts';
 import { HOME_REGION } from '../../src/core/ids.ts';
 import { listGaps, recordGap } from '../../src/log/history/gaps.ts';
 import { placeOperatorSocket } from '../../src/operator/socket.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
+import { ROWS_CHANGED } from '../../src/platform/audit/fresh-rows/entries.ts';
+import { snapshotLog } from '../../src/platform/audit/journal/transfer.ts';
 import { consoleKeyTable } from '../../src/platform/auth/console-sessions.ts';
+import { StoreError } from '../../src/platform/database/contract.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import { untypedTable } from '../../src/platform/database/table.ts';
 import { choicePath, pendingRestorePath } from '../../src/platform/files/data-files.ts';
-import { NODE, temporaryFolder } from '../audit/sample.ts';
+import { event, NODE, temporaryFolder } from '../audit/sample.ts';
 import { setUp } from '../backup/fixture.ts';
 import { lockholm } from '../support/command-line.ts';
-import { journalAuthenticator as authenticator } from '../support/journal.ts';
+import { journalAuthenticator as authenticator, type TestJournal } from '../support/journal.ts';
+import { createVolatileFolder } from '../support/power-cut.ts';
 
 /** Returns a repository with three points, and a database that has only the first. */
 async function fallBehind(t: TestContext) {
   const { source, folder, file, open, change } = await setUp(t);
   const { save } = await open();
-  for (const _ of [1, 2, 3]) await change().then(() => save(false));
+  await change().then(() => save(false));
+  const journal = await snapshotLog({ store: (source.journal as TestJournal).store, authenticator });
+  for (const _ of [2, 3]) await change().then(() => save(false));
   const point = (number: number) => openPoint(folder, pointName(number));
   const { position, schema } = (await point(1)).summary;
   const roll = {
-    inside: { head: { position, schema }, query: async () => [] },
-    journal: { first: 0, unnumbered: [], read: (index: number) => source.journal.read(index) },
+    inside: { head: { position, schema, pruned: '0' }, query: async () => [] },
+    journal,
+    tables: source,
+    log: { store: { extend: async () => true }, authenticator },
     repository: folder,
     newest: await point(3),
     source,
   } as unknown as RollParts;
-  return { roll, point, file };
+  return { roll, point, file, source, save };
 }
 
 test('only an unbroken chain of points with the same schema is rolled forward', async (t) => {
@@ -64,6 +80,37 @@ test('only an unbroken chain of points with the same schema is rolled forward', 
     roll.source.authenticator,
   );
   await assert.rejects(findMissed(roll), /was replaced/);
+});
+
+test('points are applied only if they are whole, and the database has nothing that they lack', async (t) => {
+  const { roll } = await fallBehind(t);
+  const { inside, journal, log } = roll;
+  const missed = await findMissed(roll);
+  const apply = (change: object, points = missed.points) =>
+    applyPoints({ ...roll, ...change }, { ...missed, points });
+  await apply({ journal: { ...journal, unnumbered: [event()] } });
+  const decision = event({ name: ROWS_CHANGED, type: 'LockholmEvent' });
+  for (const [what, change] of Object.entries({
+    'another row': { inside: { ...inside, query: async () => [{ key: 'note b' }] } },
+    'a pruned feed': { inside: { ...inside, head: { ...inside.head, pruned: '1000' } } },
+    'another entry': { journal: { ...journal, size: 2, read: () => [{ index: 1, id: 'another' }] } },
+    'a decision without an index': { journal: { ...journal, unnumbered: [decision] } },
+  }))
+    await assert.rejects(apply(change), DivergedError, what);
+  await assert.rejects(apply({ journal: { ...journal, size: 2 } }, []), DivergedError);
+  await assert.rejects(apply({}, missed.points.slice(1)), /lacks entries/);
+  await assert.rejects(
+    apply({ log: { ...log, store: { extend: async () => false } } }),
+    /another process is writing/,
+  );
+});
+
+test('a point with a decision that the database lacks is not left behind', async (t) => {
+  const { roll, point, source, save } = await fallBehind(t);
+  await source.journal.append(event({ name: ROWS_CHANGED, type: 'LockholmEvent' }));
+  await save(false);
+  const later = { ...roll, newest: await point(4) };
+  assert.equal(await mayLeave(later, await findMissed(later)), false);
 });
 
 test('of two databases only one claims the repository, and the other cannot leave that claim behind', async (t) => {
@@ -86,6 +133,8 @@ test('a point that is forged, exchanged or of another timeline is not rolled to,
   assert.equal(await rolls({}, { ...newest, hash: 'another' }), false);
   assert.equal(await rolls({ restore: { id: 'later', promoted: 'up-to-date' } }), false);
   assert.equal(await rolls({ restore: { id: '', promoted: 'no' } }), false);
+  const away = { verify: () => Promise.reject(new StoreError('unavailable', 'outage')) };
+  await assert.rejects(rolls({ source: { ...source, authenticator: away } }), /outage/);
 });
 
 /** Returns the parts for a database that has nothing but its head. */
@@ -121,6 +170,41 @@ test('a choice outlasts an outage, and one that is impossible is dropped without
   await assert.rejects(carryOut(choice, data, emptyDatabase(true)), /nothing to recover/);
   assert.ok(!existsSync(choicePath(data)) && !existsSync(pendingRestorePath(data)));
 });
+
+test('a hold survives a power cut, and keeps the time of the state that was found first', async (t) => {
+  const { folder, cutPower } = await createVolatileFolder(t);
+  for (const time of [1000, 2000]) storeHold(folder, time);
+  assert.ok(isHeld(cutPower()));
+  await keepHeldData(folder);
+  assert.equal((await readPendingRestore(folder))?.time, 1000);
+});
+
+test('a held server is refused whatever its repository says, if possible with the point to roll to', async () => {
+  await assert.rejects(refuseHeld(Promise.resolve()), /was found behind/);
+  await assert.rejects(refuseHeld(Promise.reject(new Error('outage'))), /was found behind/);
+  await assert.rejects(refuseHeld(Promise.reject(new BackupError('behind', 'point 3'))), /point 3/);
+});
+
+for (const when of ['during', 'after'])
+  test(`a power cut ${when} the exchange of the data loses neither state`, async (t) => {
+    const { folder, cutPower } = await createVolatileFolder(t);
+    // A folder in the place of a file interrupts the exchange when the earlier state has been moved away.
+    const obstacle = when === 'during' ? ['obstacle/file', 'recovering/ready/obstacle'] : [];
+    for (const name of ['node', 'recovering/ready/node', ...obstacle]) {
+      await mkdir(dirname(join(folder, name)), { recursive: true });
+      await writeFile(join(folder, name), name);
+    }
+    await syncTree(folder);
+    if (when === 'during') await assert.rejects(replaceData(folder), { code: 'EISDIR' });
+    else await replaceData(folder);
+    const left = cutPower();
+    // With `ready`, the next start would move restored files over the earlier ones.
+    assert.deepEqual([existsSync(readyPath(left)), isReplacing(left)], [false, when === 'during']);
+    await rm(join(left, 'obstacle'), { recursive: true, force: true });
+    await replaceData(left);
+    assert.equal(await readFile(join(left, 'node'), 'utf8'), 'recovering/ready/node');
+    assert.equal(await readFile(join(left, 'replaced/node'), 'utf8'), 'node');
+  });
 
 const GAP = { number: 1, from: 1000, to: 2000, isRolledForward: false };
 
