@@ -1,8 +1,13 @@
 import assert from 'node:assert/strict';
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { FATAL_EXIT } from '../../src/engine/protocol/ipc.ts';
+import { descriptors, HOST_SECRET_SIZE } from '../../src/hsm/protocol/ipc.ts';
 import { hsmFlags } from '../../src/platform/processes/sandbox.ts';
 import { HostedHsm } from '../support/hsm-host.ts';
 import { assertAllRefused, probeFlags } from '../support/sandbox-outcome.ts';
@@ -49,4 +54,32 @@ test('an HSM ends when its host ends', {
   );
   await hsm.stop();
   assert.ok(!existsSync(`/proc/${pid}`));
+});
+
+const main = join(import.meta.dirname, '..', '..', 'src', 'hsm', 'main.ts');
+
+/** Starts an HSM without files. It is killed if it hangs. */
+function spawnWithSecret(size: number): ChildProcess {
+  const path = join(folder, 'secret');
+  writeFileSync(path, randomBytes(size));
+  const secret = openSync(path, 'r');
+  const stdio = [...Array(descriptors.hostSecret).fill('ignore'), secret, 'ipc'];
+  const child = spawn(process.execPath, [...hsmFlags(), main], {
+    stdio,
+    signal: AbortSignal.timeout(45_000),
+    killSignal: 'SIGKILL',
+  });
+  closeSync(secret);
+  return child;
+}
+
+test('an HSM does not start without a host, or with a short host secret', async () => {
+  assert.match(String(spawnSync(process.execPath, [main]).stderr), /only a host can start an HSM/);
+  assert.deepEqual(await once(spawnWithSecret(HOST_SECRET_SIZE - 1), 'exit'), [FATAL_EXIT, null]);
+});
+
+test('an HSM ignores a client whose socket was closed before it arrived', async () => {
+  const child = spawnWithSecret(HOST_SECRET_SIZE);
+  child.once('message', () => child.send({ type: 'client' }, () => child.disconnect()));
+  assert.deepEqual(await once(child, 'exit'), [0, null]);
 });

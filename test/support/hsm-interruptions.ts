@@ -5,6 +5,7 @@
 import { createSecretKey, randomBytes } from 'node:crypto';
 import fs, { closeSync, constants, cpSync, mkdirSync, mkdtempSync, openSync, rmSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
+import type { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { HsmConnection } from '../../src/hsm/client/connection.ts';
@@ -32,6 +33,7 @@ export interface LocalPlan {
   readonly hsmId?: string;
   readonly bootstrap?: Bootstrap;
   readonly mark?: RollbackMark;
+  readonly device?: { readonly name: string; connect(): Promise<Socket> };
 }
 
 export class LocalHsm {
@@ -58,7 +60,7 @@ export class LocalHsm {
       },
       changed: () => undefined,
       peerLost: () => undefined,
-      connectBroker: () => Promise.reject(new Error('this host has no devices')),
+      connectBroker: () => plan.device?.connect() ?? Promise.reject(new Error('this host has no devices')),
     });
   }
 
@@ -74,6 +76,7 @@ export class LocalHsm {
       mode: modes.indexOf(this.plan.mode ?? 'attended'),
       mark: this.mark,
       others: [],
+      ...(this.plan.device && { device: this.plan.device.name }),
     });
     return this;
   }

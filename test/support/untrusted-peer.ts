@@ -3,14 +3,15 @@
  * records what it receives.
  */
 import { once } from 'node:events';
+import type { Socket } from 'node:net';
 import { connect } from 'node:tls';
 import { newKey, selfSigned, spkiOfKey } from '../../src/hsm/certificates.ts';
 import type { Change } from '../../src/hsm/files/vault.ts';
+import type { ToHsm } from '../../src/hsm/protocol/ipc.ts';
 import { HsmLink } from '../../src/hsm/protocol/link.ts';
 import { PEER_ALPN, PEER_VERSION, peerMessages } from '../../src/hsm/protocol/peer-messages.ts';
 import { makePair } from '../../src/platform/processes/socket-pair.ts';
 import { routesOf } from '../../src/wire/link.ts';
-import type { HostedHsm } from './hsm-host.ts';
 
 export class UntrustedPeer {
   readonly hsmId: string;
@@ -43,7 +44,7 @@ export class UntrustedPeer {
     return this.#link;
   }
 
-  async connect(to: HostedHsm): Promise<void> {
+  async connect(to: { send(message: ToHsm, socket: Socket): void }): Promise<void> {
     const [near, far] = await makePair();
     to.send({ type: 'peer', hsmId: this.hsmId, server: true }, far);
     const secured = connect({
