@@ -159,15 +159,22 @@ export async function activate(
   if (hsm.cluster.unlockKey.length > 0) throw new HsmError('state', 'the cluster is activated');
   const { code, unlockKey } = newUnlockCode();
   hsm.audit.write('ACTIVATE', { user });
-  const cluster = { ...hsm.cluster, ...newClusterKey(hsm.cluster, []), unlockKey };
+  const { cluster: before, identity } = hsm;
+  const cluster = { ...before, ...newClusterKey(before, []), unlockKey };
   vault.draft('cluster', 'cluster', cluster);
   vault.draft('user', user, admin);
   draftIdentity(vault, ids, cluster, newKey());
   admitSelf(hsm, user);
-  vault.rewrite(
-    factsFor(ids, cluster, createLockedIdentity(ids, cluster, hostSecret)),
-    wrapsFor(cluster, hostSecret),
-  );
+  try {
+    const facts = factsFor(ids, cluster, createLockedIdentity(ids, cluster, hostSecret));
+    vault.rewrite(facts, wrapsFor(cluster, hostSecret));
+  } catch (error) {
+    vault.draft('cluster', 'cluster', before);
+    vault.draft('identity', 'identity', identity);
+    vault.draftRemoval('user', user);
+    vault.draftRemoval('member', ids.hsmId);
+    throw error;
+  }
   return code;
 }
 

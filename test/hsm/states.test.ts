@@ -92,6 +92,18 @@ test('an initialization, activation or unlock that fails on a full disk can be r
   assert.equal(next.machine.state, 'active');
 });
 
+test('an activation whose store cannot be written leaves no administrator, and can be repeated', async (t) => {
+  const local = await newHsm().start();
+  await local.initialize();
+  const freeSpace = failStoreAt(t, 'rewrite');
+  await assert.rejects(local.machine.activate('first', FAST_PASSWORD), diskFull());
+  freeSpace();
+  const code = await local.machine.activate('second', FAST_PASSWORD);
+  const next = await restart(local, { mark: local.mark });
+  await next.unlock(code);
+  assert.equal(next.machine.describe().users, 1);
+});
+
 test('a start on a full disk is retried, unless the HSM was stopped', async (t) => {
   t.mock.timers.enable({ apis: ['setTimeout'] });
   const freeSpace = failStoreAt(t, 'requireSpace');

@@ -162,6 +162,9 @@ export class Vault {
     const origin = kinds[kind].number >= OWN_KINDS ? '' : this.hsmId;
     this.#apply(this.#changeOf(kind, id, encodeValue(kind, value), false, origin), undefined);
   }
+  draftRemoval(kind: 'user' | 'member', id: string): void {
+    this.#apply(this.#changeOf(kind, id, NOTHING, true, this.hsmId), undefined);
+  }
   draftReceived(received: Change): void {
     this.#apply(received, undefined);
   }
