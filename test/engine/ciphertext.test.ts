@@ -100,3 +100,15 @@ test('a parsed header encodes to the same bytes, and the parser never throws', (
   }
   assert.ok(parsed > 100, `${parsed} parsed`);
 });
+
+test('a blob has no header if its scheme, form of key id or account is impossible, or if it has no content', () => {
+  const shortest = Buffer.alloc(89).with(0, 1);
+  assert.ok(parseHeader(shortest));
+  for (const blob of [
+    shortest.with(0, 4),
+    shortest.with(1, 2),
+    shortest.with(2, 1),
+    shortest.subarray(0, -1),
+  ])
+    assert.equal(parseHeader(blob), undefined);
+});

@@ -108,8 +108,12 @@ test('a domain state does not decrypt if altered or under another root key', () 
 });
 
 /** Records that authenticate, whatever they hold: what a newer or broken writer might leave. */
-function sealRecords(rootKey: string, records: Buffer): Buffer {
-  const head = Buffer.concat([Buffer.from('LHDS'), Buffer.of(1, 0, 0, 0, 0, 0, 0, 0, 1), Buffer.alloc(12)]);
+function sealRecords(rootKey: string, records: Buffer, version = 1): Buffer {
+  const head = Buffer.concat([
+    Buffer.from('LHDS'),
+    Buffer.of(version, 0, 0, 0, 0, 0, 0, 0, 1),
+    Buffer.alloc(12),
+  ]);
   const blob = Buffer.concat([head, Buffer.alloc(records.length + 16)]);
   const key = derive(secret(rootKey), kdfLabel('lockholm/domain-state/1', 0), Buffer.alloc(0));
   gcmSeal(key, head.subarray(13), head, records, blob, head.length);
@@ -191,4 +195,60 @@ test('a second root key does not replace the first', () => {
   assert.ok(domain.setRootKey(hex('11'.repeat(32))));
   assert.ok(domain.setRootKey(hex('11'.repeat(32))));
   assert.equal(domain.setRootKey(hex('22'.repeat(32))), false);
+});
+
+const { rootKey, records: validRecords } = cases[0] ?? assert.fail();
+const withRecord = (record: string) => sealRecords(rootKey, hex(validRecords + record));
+for (const [flaw, blob] of Object.entries({
+  'ends within its header': withRecord('').subarray(0, 8),
+  'has a later version': sealRecords(rootKey, hex(validRecords), 2),
+  'has a record that claims more bytes than follow': withRecord('000600000001'),
+  'has a short domain key': withRecord(`00010000001c${'01'.repeat(28)}`),
+  'has two domain keys with one id': withRecord(`00010000002c${'01'.repeat(44)}`.repeat(2)),
+  'has an unknown record in place of a key': sealRecords(
+    rootKey,
+    hex(`${validRecords.slice(0, -76)}00ff00000000`),
+  ),
+}))
+  test(`a state that ${flaw} does not open`, () =>
+    assert.equal(openDomainState(secret(rootKey), blob), undefined));
+
+function loadedDomain(root = rootKey) {
+  const domain = new Domain(() => undefined);
+  domain.setRootKey(hex(root));
+  const load = ({ blob }: { blob: Uint8Array }) => domain.apply(domain.examine(blob));
+  load(domain.proposeFirst(false));
+  return { domain, load };
+}
+
+test('a state that was overtaken is refused, also if it had been examined before', () => {
+  const { domain, load } = loadedDomain();
+  const overtaken = domain.examine(domain.proposeRotation().blob);
+  load(domain.proposeRotation(5));
+  assert.throws(() => domain.examine(overtaken.blob), code('stale-domain'));
+  assert.throws(() => domain.apply(overtaken), code('stale-domain'));
+});
+
+test('a rotation of the seal needs the former root key, and cannot drop the row key of an unfinished one', () => {
+  const earlier = loadedDomain().domain.proposeRotation();
+  const { domain, load } = loadedDomain('22'.repeat(32));
+  assert.throws(() => load(earlier), code('wrong-token'));
+  assert.throws(() => domain.proposeSealRotation(2), /no rotation of the seal is due/);
+  domain.setFormerRootKey(hex(rootKey));
+  load(earlier);
+  load(domain.proposeSealRotation(2));
+  assert.throws(() => domain.proposeSealRotation(3), /no rotation of the seal is due/);
+});
+
+test('the serial number of the rules only rises', () => {
+  const { domain, load } = loadedDomain();
+  load(domain.proposeRulesSerial(2));
+  for (const serial of [1, 2]) assert.throws(() => domain.proposeRulesSerial(serial), /must rise/);
+});
+
+test('no state is proposed whose epoch could not be read again', () => {
+  const { domain, load } = loadedDomain();
+  const last = { ...domain.state, epoch: Number.MAX_SAFE_INTEGER };
+  load({ blob: sealDomainState(secret(rootKey), last, Buffer.alloc(12)) });
+  assert.throws(() => domain.proposeRetirement(), /no epoch is left/);
 });

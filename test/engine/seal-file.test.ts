@@ -9,11 +9,20 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
-import { createSealFile, loadSeal, openByFile } from '../../src/engine/seal/file.ts';
+import {
+  checkSealFolder,
+  createSealFile,
+  loadSeal,
+  openByFile,
+  replaceSealFile,
+} from '../../src/engine/seal/file.ts';
 import { encodeSeal, parseSeal } from '../../src/engine/seal/format.ts';
+import { readRootKeys } from '../../src/engine/seal/root-keys.ts';
+import { createVolatileFolder } from '../support/power-cut.ts';
 import { hex, readVectors } from '../support/vectors.ts';
 
 interface Vectors {
@@ -95,8 +104,41 @@ test('a missing seal, a symbolic link and a folder are refused', () => {
     code: 'unavailable',
     message: /symbolic link.*--seal/,
   });
-  assert.throws(() => loadSeal(folder), { name: 'SealError' });
+  assert.throws(() => loadSeal(folder), { code: 'format' });
   assert.throws(() => createSealFile(join(folder, 'nowhere', 'seal')), { code: 'unavailable' });
   symlinkSync('circle', join(folder, 'circle'));
   assert.throws(() => createSealFile(join(folder, 'circle', 'seal')), { code: 'unavailable' });
+});
+
+test('a folder whose permissions cannot be read does not count as safe', () => {
+  symlinkSync('seal', path);
+  assert.throws(() => checkSealFolder(path), { code: 'unavailable', message: /ELOOP/ });
+});
+
+test('a seal of a later version, or another kind of file, is not called damaged', () => {
+  for (const text of ['{"v":3,"slots":[]}', '{ other }']) {
+    writeFileSync(path, text, { mode: 0o600 });
+    assert.throws(() => loadSeal(path), { code: 'format' });
+  }
+});
+
+test('a seal without a file slot needs more than its file', () => {
+  createSealFile(path);
+  assert.throws(() => openByFile({ ...loadSeal(path).seal, slots: [] }), /opened in another way/);
+});
+
+test('a created and a replaced seal outlast a power cut', async (t) => {
+  const disk = await createVolatileFolder(t);
+  for (const write of [createSealFile, replaceSealFile]) {
+    write(join(disk.folder, 'seal'), write.name);
+    assert.equal(readFileSync(join(disk.cutPower(), 'seal'), 'utf8'), write.name);
+  }
+});
+
+test('an engine takes only one or two whole root keys', async () => {
+  for (const size of [0, 31, 33, 65, 96]) {
+    writeFileSync(path, Buffer.alloc(size));
+    await using file = await open(path);
+    assert.throws(() => readRootKeys(file.fd), /wrong size/);
+  }
 });

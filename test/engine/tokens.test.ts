@@ -141,3 +141,22 @@ test('the binding decoder accepts only exact encodings', () => {
     }
   }
 });
+
+test('a malformed binding is neither encoded nor decoded', () => {
+  const encoded = encodeBinding(keyBinding);
+  assert.throws(() => encodeBinding({ ...keyBinding, keyId: 'a'.repeat(256) }), /keyId is longer than 255/);
+  assert.throws(() => decodeBinding(encoded.with(0, 2)), /unknown binding version/);
+  assert.throws(() => decodeBinding(encoded.with(2, 0)), /unknown token kind/);
+  assert.throws(() => decodeBinding(encoded.subarray(0, -1)), /truncated binding/);
+});
+
+test('a token that ends within its header is refused like any other', () => {
+  const token = make(keyBinding).subarray(0, 3);
+  assert.throws(() => new OpenedTokens().open(state, token, encodeBinding(keyBinding)), code('wrong-token'));
+});
+
+test('a token is decrypted only at its first use', () => {
+  const [opened, token] = [new OpenedTokens(), make(keyBinding)];
+  const open = () => opened.open(state, token, encodeBinding(keyBinding));
+  assert.equal(open(), open());
+});

@@ -1,0 +1,25 @@
+/** Both lanes of an engine in the test's own process, without sockets or a sandbox. */
+import { Domain } from '../../src/engine/domain.ts';
+import { helloHandler } from '../../src/engine/front-connection.ts';
+import { fastLane } from '../../src/engine/lanes/fast.ts';
+import type { Handlers } from '../../src/engine/lanes/lane.ts';
+import { slowLane } from '../../src/engine/lanes/slow.ts';
+import type { Engine } from '../../src/engine/protocol/messages.ts';
+import { Session } from '../../src/engine/session.ts';
+
+/** Returns an engine without a domain state. Each byte of its root key is `root`. */
+export function localEngine(root = 1): Engine & { readonly domain: Domain } {
+  const domain = new Domain(() => undefined);
+  domain.setRootKey(Buffer.alloc(32, root));
+  const session = new Session();
+  const handlers: Handlers = {
+    hello: helloHandler('slow', domain),
+    ...fastLane(domain),
+    ...slowLane(domain, async () => undefined),
+  };
+  return {
+    domain,
+    call: async (name, request) => handlers[name](request, session),
+    sessionOf: () => session.id,
+  };
+}
