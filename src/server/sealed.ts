@@ -5,6 +5,7 @@ import type { IncomingMessage } from 'node:http';
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../core/errors.ts';
 import { exponentialBackoff } from '../core/retry.ts';
+import { SealError } from '../engine/seal/error.ts';
 import { placeOperatorSocket } from '../operator/socket.ts';
 import { sealProblems } from '../seal/problems.ts';
 import { waitingFor } from '../seal/state.ts';
@@ -57,8 +58,7 @@ async function answerOperator(seal: ServerSeal, request: IncomingMessage): Promi
       return [503, { code: 'SealedException', message: waitingFor(seal.describe()) }];
     return [200, await seal.call({ call: 'share', share: await readShare(request) })];
   } catch (error) {
-    // The message of a SyntaxError may quote the share.
-    const message = error instanceof SyntaxError ? 'The request is not JSON.' : messageOf(error);
+    const message = messageOf(error);
     log('share-refused', { message });
     return [400, { code: 'SealException', message }];
   }
@@ -70,5 +70,16 @@ async function readShare(request: IncomingMessage): Promise<string> {
     body += chunk;
     if (body.length > MAX_BODY) throw new Error('The request is too large for a share.');
   }
-  return String((JSON.parse(body) as { readonly Share?: unknown }).Share);
+  return parseUnsealRequest(body);
+}
+
+/** Returns the text that a request offers as a share. Throws SealError. */
+export function parseUnsealRequest(body: string): string {
+  try {
+    const share: unknown = JSON.parse(body)?.Share;
+    if (typeof share === 'string') return share;
+  } catch {
+    // The message of a SyntaxError may quote the share.
+  }
+  throw new SealError('refused', 'The request is not JSON of the form {"Share": "..."}.');
 }

@@ -1,4 +1,6 @@
 /** What arrives from clients of HSMs and volumes, other processes, witnesses, object stores and custodians. */
+
+import { hash } from 'node:crypto';
 import { parseJoinFile } from '../../../src/cli/account/join.ts';
 import { parseRecord, schemas } from '../../../src/cli/audit/tenant/evidence.ts';
 import { Failure } from '../../../src/cli/failure.ts';
@@ -10,6 +12,8 @@ import { parseSignedReport } from '../../../src/custody/report/signed.ts';
 import { decodeBinding, encodeBinding } from '../../../src/engine/protocol/binding.ts';
 import { messages as engineMessages } from '../../../src/engine/protocol/messages.ts';
 import { peerMessages as enginePeerMessages } from '../../../src/engine/protocol/peer.ts';
+import type { QuorumSlot } from '../../../src/engine/seal/document.ts';
+import { ShareCollector } from '../../../src/engine/seal/quorum.ts';
 import { parseBackup } from '../../../src/hsm/backup/backup.ts';
 import { parseTemplate } from '../../../src/hsm/objects/attributes.ts';
 import { parseCurve } from '../../../src/hsm/objects/material.ts';
@@ -30,6 +34,7 @@ import { parsePeerIdentity } from '../../../src/hsm-host/preshared-key.ts';
 import { parseEntry } from '../../../src/log/tree/verify.ts';
 import { parseSignedFile, signedText } from '../../../src/operator/custodians/documents.ts';
 import { parseXmlError } from '../../../src/platform/bucket/s3-wire.ts';
+import { parseUnsealRequest } from '../../../src/server/sealed.ts';
 import { parseMarker } from '../../../src/services/s3/content/bucket/marker.ts';
 import { toVolumeHost } from '../../../src/volume-host/messages.ts';
 import { checkRequest, parseRequest } from '../../../src/volume-host/nbd/requests.ts';
@@ -64,6 +69,16 @@ const { log } = readVectors<{ log: { key: string; checkpoint: string } }>('log-t
 const approvals = readVectors<{ cases: { file: object }[] }>('approvals').cases.map(({ file }) => file);
 const sized = (bytes: Buffer): Buffer => Buffer.concat([be(4, bytes.length), bytes]);
 const approved = parseSignedFile(JSON.stringify(approvals[0]));
+const share = Buffer.alloc(33, 1);
+const quorum: QuorumSlot = {
+  id: 'quorum-1',
+  kind: 'quorum',
+  threshold: 2,
+  shares: [{ name: 'ana', recipient: '', encrypted: '', sha256: hash('sha256', share) }],
+  isProved: true,
+  salt: '',
+  wrapped: '',
+};
 const P11_KIT_VERSION = 0;
 const CKK_EC = 3;
 
@@ -186,6 +201,11 @@ export const peerTargets: Targets = {
   'JSON from AWS': ofText(parseJson, neverThrows, '{"a":["b"]}'),
   'join file': ofText(parseJoinFile, isFailure, JSON.stringify(readVectors('join-file'))),
   'approved request': ofText(parseSignedFile, clientError, ...approvals.map((file) => JSON.stringify(file))),
+  'unseal request': ofText(
+    (body) => new ShareCollector().add(parseUnsealRequest(body), [quorum]),
+    errorNamed('SealError'),
+    JSON.stringify({ Share: `lockholm-share-v1 quorum-1 ana ${share.toBase64()}\n` }),
+  ),
   'SSH key': ofBytes(
     (key) => parseSshKey(`ssh-ed25519 ${key.toString('base64')}`),
     neverThrows,
