@@ -27,7 +27,7 @@ export interface TestJournalOptions {
 
 export const journalAuthenticator = new HmacAuthenticator('journal');
 
-const noDatabase: Database = {
+export const noDatabase: Database = {
   batchIds: async () => [],
   batches: async () => ({ batches: [] }),
   dropBatches: async () => undefined,

@@ -4,7 +4,7 @@
  */
 import { hash } from 'node:crypto';
 import type { JournalEntry } from '../../contract.ts';
-import { type BlockHeader, encodeBlock, type LogRecord } from '../format.ts';
+import { BLOCK_MAX, type BlockHeader, encodeBlock, type LogRecord, recordSize } from '../format.ts';
 import { buildBlock } from '../head.ts';
 import { encodeFrame, findFrames, guessMeta } from './frames.ts';
 import { type BlockMeta, type BlockPlace, endOf, metaOf } from './segments.ts';
@@ -81,7 +81,11 @@ async function recoverBlock({ bytes, index }: DamagedSegment, first: number, { c
   const stored = bytes.subarray(end - size, end);
   if (fits(meta, stored)) return { meta, data: stored };
   const events: LogRecord[] = [];
-  for await (const entry of copy(first)) if (events.push(entry) === headerOf(meta).count) break;
+  let left = BLOCK_MAX;
+  for await (const entry of copy(first)) {
+    left -= recordSize(entry);
+    if (left < 0 || events.push(entry) === headerOf(meta).count) break;
+  }
   // The same version of Zstandard compresses the same events to the same bytes.
   const data = encodeBlock(events);
   return fits(meta, data) ? { meta, data } : undefined;
