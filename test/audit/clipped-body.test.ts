@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseBody } from '../../src/platform/audit/entry.ts';
-import { event } from './sample.ts';
+import { event, facts } from './sample.ts';
 
 const errorCode = 'AccessDeniedException';
 
@@ -38,4 +38,19 @@ test('a refused call takes at most 8 KiB even if every member is large', () => {
     assert.ok(decision !== undefined && 'statements' in decision);
     for (const { text = '{}' } of decision.statements) JSON.parse(text);
   }
+});
+
+test('a short body stays whole, and a shortened one keeps the types of its values', () => {
+  assert.equal(parseBody(event({ errorCode }))?.clippedFrom, undefined);
+  const small = { count: 1, flag: true, list: ['a'], nothing: null };
+  const body = parseBody(event({ errorCode, requestParameters: { ...small, pad: 'x'.repeat(9000) } }));
+  assert.deepEqual(body?.requestParameters, { ...small, pad: `${'x'.repeat(2048)}…` });
+});
+
+test('the uses of keys are kept even if they alone exceed the limit', () => {
+  const body = parseBody(event({ errorCode, uses: Array(50).fill(facts().uses[0]) }));
+  assert.deepEqual(
+    [body?.uses?.length, body?.requestParameters?.omitted, body?.userIdentity.type],
+    [50, true, 'Root'],
+  );
 });

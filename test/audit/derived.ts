@@ -3,7 +3,7 @@ import type { TestContext } from 'node:test';
 import type { EventFacts, JournalEntry } from '../../src/platform/audit/contract.ts';
 import { derivedTable } from '../../src/platform/audit/follower/snapshots.ts';
 import { createViews, type ViewsParts } from '../../src/platform/audit/views/views.ts';
-import type { Row } from '../../src/platform/database/contract.ts';
+import { type Row, StoreError } from '../../src/platform/database/contract.ts';
 import { HmacAuthenticator } from '../database/hmac-authenticator.ts';
 import { temporaryStore } from '../database/temporary.ts';
 import { event, NODE } from './sample.ts';
@@ -41,6 +41,15 @@ export async function setUp(t: TestContext) {
       const { id, envelope, body } = event({ time: START + entries.length, ...changes });
       entries.push({ id, envelope, body, index: entries.length });
       return id;
+    },
+    /** Makes the next read of a page fail. */
+    failNextPage() {
+      const get = store.get.bind(store);
+      const failing = t.mock.method(store, 'get', async (table: string, id: string) => {
+        if (!id.includes('/page/')) return get(table, id);
+        failing.mock.restore();
+        throw new StoreError('unavailable', 'outage');
+      });
     },
     stored: (prefix = '') => store.scan(derivedTable.name, prefix, { limit: 10_000 }),
     remove: (rows: readonly Row[]) =>

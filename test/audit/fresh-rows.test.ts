@@ -256,3 +256,36 @@ test('the snapshot replaces expired entries, and its loss is then noticed and no
   await (await start()).fresh.log.save();
   assert((await start()).fresh.log.isIncomplete);
 });
+
+test('a server that stays held raises its alarm once', async (t) => {
+  const { fresh } = await (await setUp(t)).start();
+  const alarm = t.mock.method(silent, 'error');
+  await fresh.holdIfIncomplete();
+  assert.deepEqual([await fresh.compare(), fresh.mode], [[], 'serving']);
+  fresh.log.isIncomplete = true;
+  for (const _ of [1, 2]) await fresh.holdIfIncomplete();
+  assert.equal(alarm.mock.callCount(), 1);
+});
+
+test('if the change feed fails, so does its reader, and any row may have changed', async (t) => {
+  const { store, start } = await setUp(t);
+  const { fresh } = await start({ ...store, changes: () => Promise.reject(new Error('feed is pruned')) });
+  await assert.rejects(fresh.store.changes('0', 1), /feed is pruned/);
+  assert(fresh.log.isBehind({ table: table.name, id: 'any' }));
+});
+
+test('an engine gets at most 200 entries at once, and no call if there is nothing to check', async (t) => {
+  const { start, append, journal } = await setUp(t);
+  const { fresh } = await start();
+  const [verify, catchUp] = [t.mock.method(authenticator, 'verify'), t.mock.method(journal, 'catchUp')];
+  await fresh.recheck();
+  assert.equal(catchUp.mock.callCount(), 0);
+  await Promise.all(Array.from({ length: 201 }, () => append(authenticator, { rows: [] })));
+  await journal.append(event({ type: 'LockholmEvent' }));
+  for (const _ of [1, 2]) await fresh.log.catchUp();
+  assert.deepEqual(
+    verify.mock.calls.map((call) => call.arguments[0].length),
+    [200, 1],
+  );
+  assert(!fresh.log.isIncomplete);
+});

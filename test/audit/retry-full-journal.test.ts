@@ -6,6 +6,8 @@ import { createEncoder } from '../../src/platform/audit/event.ts';
 import { retryWhileFull } from '../../src/platform/audit/journal/retry-full-journal.ts';
 import { NODE } from './sample.ts';
 
+const parts = { encodeEvent: createEncoder(NODE), home: { account: '000000000000', region: 'us-east-1' } };
+
 it('a full journal is retried until it accepts an event, which records when the outage began', async (t) => {
   const full = new JournalError('full', 'no space');
   const { promise, resolve } = Promise.withResolvers<EncodedEvent>();
@@ -21,7 +23,6 @@ it('a full journal is retried until it accepts an event, which records when the 
       resolve(event);
     },
   };
-  const parts = { encodeEvent: createEncoder(NODE), home: { account: '000000000000', region: 'us-east-1' } };
   t.after(retryWhileFull({ ...parts, journal, clock: { now: () => time }, everyMs: 1 }));
   // The watch alone keeps no process alive.
   const alive = setInterval(() => undefined, 1_000);
@@ -31,4 +32,13 @@ it('a full journal is retried until it accepts an event, which records when the 
   assert.deepEqual([name, said], ['JournalResumed', '2026-11-24T00:00:02.000Z']);
   assert.deepEqual(parseBody(event)?.additionalEventData, { refusedSince: '2026-11-24T00:00:00.000Z' });
   assert.equal(left, 0);
+});
+
+it('attempts do not pile up behind one that hangs', (t) => {
+  t.mock.timers.enable({ apis: ['setInterval'] });
+  const append = t.mock.fn(() => new Promise<void>(() => undefined));
+  const journal = { failure: new JournalError('unavailable', 'no answer'), append };
+  t.after(retryWhileFull({ ...parts, journal, clock: { now: () => 0 } }));
+  t.mock.timers.tick(5000);
+  assert.equal(append.mock.callCount(), 1);
 });

@@ -42,3 +42,18 @@ test('after a slow write, lone writes leave the main thread for a while', {
   }
   assert.deepEqual([counts, await readFile(path, 'utf8')], [[0, 0, 1, 1], '0123']);
 });
+
+test('a node remembers all its batches until the leader should have numbered them', (t) => {
+  const now = t.mock.method(performance, 'now', () => 0);
+  const batch = (time: number) => ({ time, data: Buffer.from('events'), mac: Buffer.from(`${time}`) });
+  const [sent, own] = [new SentBatches(), [0, 1000, 2000].map(batch)];
+  for (const each of own) {
+    now.mock.mockImplementation(() => each.time);
+    sent.recognise(batch(-1));
+    sent.add(each);
+  }
+  assert.deepEqual(
+    own.map(({ time, data }) => sent.recognise(batch(time)).data === data),
+    [false, true, true],
+  );
+});

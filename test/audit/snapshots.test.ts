@@ -133,3 +133,26 @@ test('a checked save of the states replaces a damaged page that no change touche
   await saved.save(() => ({ index: 2, states }), true);
   assert.equal((await new SavedStates(store, authenticator).load()).index, 2);
 });
+
+test('an outage while the states are loaded does not count as their loss', async (t) => {
+  const { store, authenticator, failNextPage } = await setUp(t);
+  const saved = new SavedStates(store, authenticator);
+  const { states } = await saved.load();
+  states.set('key', 'state');
+  await saved.save(() => ({ index: 1, states }));
+  failNextPage();
+  await assert.rejects(new SavedStates(store, authenticator).load(), /outage/);
+});
+
+test('a page is read from the store once, and a snapshot without values has none', async (t) => {
+  const { parts, failNextPage } = await setUp(t);
+  const snapshots = new Snapshots({ ...parts, name: 'test' });
+  const base = await snapshots.save(await snapshots.load(), { index: 1 }, edit(numbered(1, 'value')));
+  await all(snapshots, base);
+  failNextPage();
+  assert.deepEqual(await all(snapshots, base), numbered(1, 'value'));
+  assert.deepEqual(
+    await all(snapshots, await snapshots.save(base, { index: 2 }, edit(numbered(1, null)))),
+    [],
+  );
+});

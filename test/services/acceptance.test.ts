@@ -345,7 +345,7 @@ test('a rebuild would give each index the entries that the calls gave it', async
     assert.deepEqual(new Map(derived), new Map(stored.map(({ id, value }) => [id, value])), name);
     if (stored.length === 0) empty.push(name);
   }
-  // These are in test/log/refused-rows.test.ts and test/cloudhsm/members.system.test.ts.
+  // These are in test/log/operations.test.ts and test/cloudhsm/members.system.test.ts.
   assert.deepEqual(empty.sort(), ['external-key', 'hsm-address']);
 });
 
