@@ -34,9 +34,10 @@ test('a refresh never joins a read of the feed that began before it', async (t) 
 test('a call waits five seconds for a silent database, and the problem ends with the next answer', async (t) => {
   t.mock.timers.enable({ apis: ['setTimeout'] });
   const answer = Promise.withResolvers<string>();
+  const logged: string[] = [];
   const catchUp = new CatchUp(
     { refresh: () => answer.promise },
-    { error: () => undefined, info: () => undefined },
+    { error: () => logged.push('outage'), info: () => logged.push('end') },
   );
   t.after(() => catchUp.stop());
   const call = catchUp.run();
@@ -48,4 +49,5 @@ test('a call waits five seconds for a silent database, and the problem ends with
   answer.resolve('0');
   await catchUp.run();
   assert.equal(catchUp.problem, undefined);
+  assert.deepEqual(logged, ['outage', 'end']);
 });

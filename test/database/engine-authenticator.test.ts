@@ -64,6 +64,12 @@ describe('rows authenticated by the engine', () => {
     assert.deepEqual(valid, [true, true, true, true]);
   });
 
+  it('refuses an answer for another number of rows', async () => {
+    const confused = { ...engine, call: async () => ({ valid: [true, false] }) } as Engine;
+    const verifying = engineAuthenticator(confused).verify([{ ...row('a'), mac: Buffer.of() }]);
+    await assert.rejects(verifying, /wrong number of rows/);
+  });
+
   it('refuses a row that was edited in the database', async () => {
     const opened = await temporaryStore();
     try {

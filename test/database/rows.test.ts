@@ -154,6 +154,7 @@ describe('authenticated rows', () => {
       error instanceof RowError && error.message.includes(`row key ${id} `) && !error.message.includes('one');
     await assert.rejects(fresh.get(values, 'a'), refusal('a'));
     await assert.rejects(fresh.get(values, 'c'), refusal('c'));
+    await assert.rejects(fresh.getTogether([[values, 'c']]), refusal('c'));
     await assert.rejects(fresh.get(untypedTable('alias'), 'a'), RowError);
     await assert.rejects(fresh.scan(values, '', { limit: 10 }), {
       name: 'RowError',
@@ -177,6 +178,29 @@ describe('authenticated rows', () => {
     );
     assert.equal(authenticator.verified, 2);
     assert.equal(rows.peek(values, 'p/2'), undefined);
+  });
+
+  it('asks neither the store nor the engine about an id that no row can have', async (t) => {
+    const verify = t.mock.method(authenticator, 'verify');
+    assert.equal(await rows.get(values, 'a\0b'), undefined);
+    assert.deepEqual(await rows.getTogether([[values, 'a\0b']]), []);
+    assert.deepEqual([held.reads, verify.mock.callCount()], [0, 0]);
+  });
+
+  it('writes no row without a MAC, and reads none without JSON', async (t) => {
+    const text = { table: 'key', id: 'text', version: 1, content: Buffer.from('secret') };
+    const [mac = assert.fail()] = await authenticator.authenticate([text]);
+    await opened.store.commit({ put: [{ ...text, mac }] });
+    await assert.rejects(rows.get(values, 'text'), { message: 'row key text does not hold JSON' });
+    t.mock.method(authenticator, 'authenticate', async () => []);
+    await assert.rejects(rows.commit({ put: [put('a', 'one')] }), /no MAC was made/);
+  });
+
+  it('reads the change feed only after a commit, and reports if that fails', async () => {
+    held.store.changes = () => Promise.reject(new Error('no answer'));
+    await rows.refresh();
+    await rows.commit({ put: [put('a', 'one')] });
+    await assert.rejects(rows.refresh(), /no answer/);
   });
 
   it('refuses access to the domain table', async () => {

@@ -5,6 +5,7 @@ import { afterEach, beforeEach, describe, it } from 'node:test';
 import type { Row, Store } from '../../src/platform/database/contract.ts';
 import { feed } from './feed-suite.ts';
 import { ids, isCode, type OpenStore, plain, row } from './fixtures.ts';
+import { assertRefusesMalformedCalls } from './malformed-calls.ts';
 
 export function storeSuite(name: string, open: () => Promise<OpenStore>): void {
   describe(name, () => {
@@ -105,21 +106,8 @@ function versions(store: () => Store): void {
     assert.deepEqual(ids(await store().changes('0', 10)), ['a']);
   });
 
-  it('refuses malformed changes as programming errors', async () => {
-    const malformed = [
-      store().commit({ put: [row('')] }),
-      store().commit({ put: [row('a\0b')] }),
-      store().commit({ put: [row('\ud800')] }),
-      store().commit({ put: [row('x'.repeat(2305))] }),
-      store().commit({ put: [row('a', 0)] }),
-      store().commit({ put: [row('a', 1.5)] }),
-      store().commit({ put: [row('a'), row('a', 2)] }),
-      store().commit({ put: [row('a', 1, 'x', 'no where')] }),
-      store().scan('key', '', { limit: 0 }),
-      store().changes('-1', 1),
-      store().changes('1e3', 1),
-    ];
-    for (const each of malformed) await assert.rejects(each, RangeError);
+  it('refuses malformed calls as programming errors', async () => {
+    await assertRefusesMalformedCalls(store());
     assert.equal(await store().position(), '0');
   });
 
