@@ -22,7 +22,11 @@ export async function assertRefusesMalformedCalls(store: Store): Promise<void> {
     for (const id of ['a\0b', '\ud800', 'x'.repeat(2305)]) await refuses(call('key', id), /row id/);
   }
   await refuses(store.commit({ put: [row('')] }), /row id/);
-  for (const change of [{ put: [row('a', 0)] }, { put: [row('a', 1.5)] }, { expect: [row('a', -1)] }])
+  for (const change of [
+    { put: [row('a', 0)] },
+    { put: [row('a', 1.5)] },
+    { expect: [{ table: 'key', id: 'a', version: -1 }] },
+  ])
     await refuses(store.commit(change), /row version/);
   await refuses(store.commit({ put: [row('a'), row('a', 2)] }), /written twice/);
   await refuses(store.scan('key', '', { limit: 0 }), /limit/);

@@ -94,7 +94,7 @@ test('malformed arguments never reach the database', async (t) => {
   assert.deepEqual(sent, []);
 });
 
-test('a missing answer is not taken for a missing row, nor a pruned feed for an empty one', async (t) => {
+test('a missing answer is not mistaken for a missing row, nor a pruned feed for an empty one', async (t) => {
   script(t, { read_changes: [{ entries: null }] });
   const store = await openPostgresStore(address);
   await assert.rejects(store.get('key', 'a'), { code: 'unavailable', message: /returned no row/ });

@@ -87,7 +87,7 @@ const otherDamage: readonly (readonly [string, string, (files: StoreFixture) => 
   ],
 ];
 for (const [what, altered, damage] of otherDamage)
-  test(`${what} is noticed at the next use, and is not taken for a rollback`, (t) => {
+  test(`${what} is noticed at the next use, and is not mistaken for a rollback`, (t) => {
     const files = createStore(t);
     files.audit.begin();
     const { watch, reactions } = watchFiles(t, files);
