@@ -20,7 +20,7 @@ import { checkPeer, type Trust } from '../../src/hsm/client/trust.ts';
 import { unlock } from '../../src/hsm/client/unlock.ts';
 import { formatSuperblock } from '../../src/hsm/files/superblock.ts';
 import { auditLine, checkAudit, FIRST_PREVIOUS, lineHash } from '../../src/hsm/protocol/audit.ts';
-import { checkIssuer, parseCertificate, peerChain } from '../../src/hsm/protocol/chain.ts';
+import { checkChain, checkIssuer, parseCertificate, peerChain } from '../../src/hsm/protocol/chain.ts';
 import { HsmError } from '../../src/hsm/protocol/errors.ts';
 import {
   encodeReceipt,
@@ -61,6 +61,15 @@ test('a client refuses a chain that does not lead from an unlocked HSM to its cl
   ] as const;
   for (const [chain, why] of chains) assert.throws(() => checkPeer(showing(...chain), trust), untrusted(why));
   assert.throws(() => checkIssuer([], parseCertificate(cluster)), untrusted(/shows no certificate/));
+  assert.throws(
+    () =>
+      checkChain(
+        [parseCertificate(active)],
+        parseCertificate(cluster),
+        parseCertificate(otherCa.certificate),
+      ),
+    untrusted(/anchor did not sign/),
+  );
   assert.equal(peerChain(showing(active, cluster, ca.certificate)).length, 3);
 });
 
@@ -105,7 +114,7 @@ test('a receipt counts only if the unlocked HSM that it names has signed it', ()
   const forged = [
     [Buffer.from('garbage'), /not a receipt/],
     [receiptOf(statementOf(), active, otherKey), /signature is wrong/],
-    [receiptOf(statementOf(), locked), /the HSM that it names/],
+    [receiptOf(statementOf(), locked), /a locked HSM/],
     [receiptOf(statementOf({ hsmId: 'hsm-b' })), /the HSM that it names/],
     [receiptOf(statementOf({ clusterId: 'cluster-b' })), /the HSM that it names/],
   ] as const;
@@ -113,6 +122,22 @@ test('a receipt counts only if the unlocked HSM that it names has signed it', ()
     assert.throws(() => readReceipt(receipt, anchor), untrusted(why));
     assert.throws(() => readFamilyReceipt(receipt, family), untrusted(why));
   }
+});
+
+test('a statement is not parsed before its signer is known to be an unlocked HSM', () => {
+  const stranger = hsmCertificate(hsmKey, IDS, 'active', otherKey, cluster);
+  for (const certificate of [stranger, locked])
+    for (const statement of ['garbage', 'null']) {
+      const receipt = receiptOf(statement, certificate);
+      assert.throws(() => readReceipt(receipt, anchor), { code: 'untrusted' });
+      assert.throws(() => readFamilyReceipt(receipt, family), { code: 'untrusted' });
+    }
+});
+
+test('a receipt from a time when the certificates were not valid counts only within its family', () => {
+  const receipt = receiptOf(statementOf({ time: 0 }));
+  assert.throws(() => readReceipt(receipt, anchor), untrusted(/has expired/));
+  assert.equal(readFamilyReceipt(receipt, family).time, 0);
 });
 
 test('a sound receipt is refused under another CA, family or cluster key', () => {

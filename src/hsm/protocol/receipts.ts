@@ -6,12 +6,13 @@
 import { verify, type X509Certificate } from 'node:crypto';
 import { bytes, FrameError, Reader, struct, text, Writer } from '../../wire/codec.ts';
 import {
-  checkChain,
   checkIssuer,
-  type HsmCertificate,
+  isValidChain,
   keyFingerprintOf,
+  NOT_VALID_NOW,
   parseCertificate,
   parseChain,
+  requireAnchor,
   requireClusterKey,
   untrusted,
 } from './chain.ts';
@@ -104,10 +105,12 @@ export function readReceipt(
   pinned?: string,
   clusterKey?: string,
 ): Statement {
-  return readSigned(encoded, clusterKey, (chain, cluster, time) => {
-    if (pinned !== undefined && pinned !== keyFingerprintOf(cluster)) throw untrusted(OF_ANOTHER_CLUSTER);
-    return checkChain(chain, cluster, anchor, time);
+  const { stated, chain, cluster } = readSigned(encoded, clusterKey, (shown) => {
+    if (pinned !== undefined && pinned !== keyFingerprintOf(shown)) throw untrusted(OF_ANOTHER_CLUSTER);
+    requireAnchor(shown, anchor);
   });
+  if (!isValidChain(chain, cluster, anchor, stated.time)) throw untrusted(NOT_VALID_NOW);
+  return stated;
 }
 
 /**
@@ -115,29 +118,32 @@ export function readReceipt(
  * receipts from before and after a renewal, and those made while the certificate was expired: that key has left too.
  */
 export function readFamilyReceipt(encoded: Uint8Array, family: string, clusterKey?: string): Statement {
-  return readSigned(encoded, clusterKey, (chain, cluster) => {
+  return readSigned(encoded, clusterKey, (cluster) => {
     if (keyFingerprintOf(cluster) !== family) throw untrusted(OF_ANOTHER_CLUSTER);
-    return checkIssuer(chain, cluster);
-  });
+  }).stated;
 }
 
 const OF_ANOTHER_CLUSTER = 'it does not chain to the certificate of the cluster';
 
+/** Anybody can sign anything with a certificate of their own, so the signer is checked before the statement is read. */
 function readSigned(
   encoded: Uint8Array,
   clusterKey: string | undefined,
-  checkSigner: (chain: readonly X509Certificate[], cluster: X509Certificate, time: number) => HsmCertificate,
-): Statement {
+  requireCluster: (cluster: X509Certificate) => void,
+) {
   const { statement, certificate, clusterCertificate, signature } = decodeReceipt(encoded);
+  const [chain, cluster] = [parseChain(certificate), parseCertificate(clusterCertificate)];
+  requireCluster(cluster);
+  const who = checkIssuer(chain, cluster);
+  requireClusterKey(who, clusterKey);
+  if (who.use !== 'active') throw untrusted('the receipt has the certificate of a locked HSM');
   const signed = Buffer.from(RECEIPT_PREFIX + statement);
   if (!verify('sha256', signed, parseCertificate(certificate).publicKey, signature))
     throw untrusted('the signature is wrong');
   const stated = JSON.parse(statement) as Statement;
-  const who = checkSigner(parseChain(certificate), parseCertificate(clusterCertificate), stated.time);
-  requireClusterKey(who, clusterKey);
-  if (who.use !== 'active' || who.hsmId !== stated.hsmId || who.clusterId !== stated.clusterId)
+  if (who.hsmId !== stated.hsmId || who.clusterId !== stated.clusterId)
     throw untrusted('the receipt was not signed by the HSM that it names');
-  return stated;
+  return { stated, chain, cluster };
 }
 
 /** Decodes a receipt without verifying it. Throws `untrusted` if the form is wrong. */
