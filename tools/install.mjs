@@ -8,7 +8,7 @@ import { Failure, inRoot, pinnedNode, run } from './project.mjs';
 
 const modules = inRoot('node_modules');
 const stamp = inRoot('node_modules', '.installed-lock');
-const INSTALL = ['ci', '--include=dev', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'];
+const FLAGS = ['--include=dev', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'];
 
 const lockDigest = (folder) =>
   createHash('sha256')
@@ -24,7 +24,7 @@ export const ensureInstalled = async () => {
   await refuseWhileRunning();
   console.log('Installing what package-lock.json pins, Node itself included (npm ci) ...');
   const started = Date.now();
-  const { code } = await npm(INSTALL);
+  const { code } = await npm(['ci', ...FLAGS]);
   if (code !== 0) throw new Failure(`npm ci failed (exit code ${code}); its messages are above.`);
   await checkPinnedNode();
   writeFileSync(stamp, lock);
@@ -36,7 +36,7 @@ export const ensurePackageInstalled = async (folder) => {
   const file = inRoot(folder, 'node_modules', '.installed-lock');
   const lock = lockDigest(folder);
   if (hasStamp(file, lock)) return;
-  const { code, output } = await npm([...INSTALL, '--prefix', inRoot(folder)], { capture: true });
+  const { code, output } = await npm(['ci', '--prefix', inRoot(folder), ...FLAGS], { capture: true });
   if (code !== 0) throw new Failure(`The ${folder}'s dependencies could not be installed:\n${output}`);
   // The file is replaced, not rewritten, because a copy of node_modules may share it by a hard link.
   rmSync(file, { force: true });
