@@ -1,11 +1,18 @@
 /** Every parser that a stranger, a tenant or a peer can reach. test/house/parsers.test.ts keeps the list complete. */
 import type { Targets } from './target.ts';
+import { outsideTargets } from './targets/outside.ts';
 import { peerTargets } from './targets/peers.ts';
 import { requestTargets } from './targets/requests.ts';
 import { s3Targets } from './targets/s3.ts';
 import { valueTargets } from './targets/values.ts';
 
-export const parsers: Targets = { ...requestTargets, ...valueTargets, ...s3Targets, ...peerTargets };
+export const parsers: Targets = {
+  ...requestTargets,
+  ...valueTargets,
+  ...s3Targets,
+  ...peerTargets,
+  ...outsideTargets,
+};
 
 /** The parsers without a target of their own, by reason. Each is a folder of src/, a file, or `file#name`. */
 export const withoutTarget: Readonly<Record<string, readonly string[]>> = {

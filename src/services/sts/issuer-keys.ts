@@ -45,7 +45,7 @@ async function discover(issuer: string): Promise<JWTVerifyGetKey> {
   const found = (await response.json().catch(() => undefined)) as
     | { readonly issuer?: unknown; readonly jwks_uri?: unknown }
     | undefined;
-  const uri = URL.parse(String(found?.jwks_uri));
+  const uri = typeof found?.jwks_uri === 'string' ? URL.parse(found.jwks_uri) : null;
   // Keys must be fetched over TLS, unless they share the origin of a local issuer that uses plain HTTP.
   const isSafe = uri?.protocol === 'https:' || (uri !== null && uri.origin === new URL(issuer).origin);
   if (found?.issuer !== issuer || uri === null || !isSafe)

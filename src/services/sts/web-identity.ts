@@ -5,7 +5,7 @@
 import { decodeJwt, errors, type JWTPayload, jwtVerify } from 'jose';
 import type { WebIdentity } from '../../core/call.ts';
 import type { Clock } from '../../core/clock.ts';
-import { ServiceError } from '../../core/errors.ts';
+import { messageOf, ServiceError } from '../../core/errors.ts';
 import { type AccountId, accountInArn, parseAccountId, type Region } from '../../core/ids.ts';
 import type { Authenticated } from '../../platform/auth/authenticator.ts';
 import type { Directory } from '../../platform/auth/directory/directory.ts';
@@ -118,7 +118,7 @@ function comparable(payload: JWTPayload): WebIdentity['claims'] {
     if (typeof value === 'object' && !Array.isArray(value))
       for (const [member, inner] of Object.entries(value ?? {})) add(`${name}/${member}`, inner);
   }
-  return claims.set('oaud', [payload.aud].flat().map(String));
+  return claims.set('oaud', claims.get('aud') ?? []);
 }
 
 const withoutSlash = (url: string): string => url.replace(/\/$/, '');
@@ -154,13 +154,13 @@ const expired = ({ exp = 0, iat = 0 }: JWTPayload, now: number): ServiceError =>
       : `Token too old: ${now - iat}`,
   );
 
-function refusalOf(error: unknown, now: number): unknown {
+function refusalOf(error: unknown, now: number): ServiceError {
   if (error instanceof errors.JWTExpired) return expired(error.payload, now);
   if (error instanceof errors.JWTClaimValidationFailed && error.claim === 'aud')
     return invalidToken('Incorrect token audience');
   if (error instanceof errors.JWKSTimeout)
     return new ServiceError('IDPCommunicationError', 'The identity provider did not answer in time.');
-  if (error instanceof errors.JOSEError)
-    return invalidToken(`The token could not be verified: ${error.message}`);
-  return error;
+  if (error instanceof ServiceError) return error;
+  // A key that the issuer published can be malformed or too short, which jose does not report as a JOSEError.
+  return invalidToken(`The token could not be verified: ${messageOf(error)}`);
 }
