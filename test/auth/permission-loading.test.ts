@@ -1,8 +1,9 @@
 /** The authorizer when rows are not cached, change during a call, or are expensive. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Call, Target } from '../../src/core/call.ts';
+import type { Call, Caller, Target } from '../../src/core/call.ts';
 import { BudgetExceeded, StepBudget } from '../../src/core/step-budget.ts';
+import { CallerPermissions } from '../../src/platform/auth/permissions.ts';
 import { PolicyAuthorizer } from '../../src/platform/auth/policy-authorizer.ts';
 import type { Rows } from '../../src/platform/database/rows-contract.ts';
 
@@ -57,7 +58,7 @@ function setUp(attached: string[], session?: object, onRead = (_id: string): voi
     record: { allowedBy: [] },
   } as unknown as Call<never>;
   const authorizer = new PolicyAuthorizer(rows);
-  return { values, call, authorize: async (asked = target) => authorizer.authorize(call, asked) };
+  return { rows, values, call, authorize: async (asked = target) => authorizer.authorize(call, asked) };
 }
 
 test('the Deny of a session policy applies although its row is not cached', async () => {
@@ -126,5 +127,68 @@ test("a spent budget does not reveal that another account's key exists", async (
   assert.deepEqual(
     await refusal({ ...expensive, unnamed: 'this resource' }),
     await refusal({ unnamed: 'this resource' }),
+  );
+});
+
+test('a user who was deleted after signing is allowed nothing', async () => {
+  const { values, authorize } = setUp(['ALLOW']);
+  delete values.USER;
+  await assert.rejects(authorize(), /no identity-based policy allows/);
+});
+
+for (const [name, change] of Object.entries({
+  'an attached policy': { attached: ['ALLOW', 'DENY'] },
+  "a group's policy": { groups: ['GROUP'] },
+  'a boundary': { boundary: 'DENY' },
+}))
+  test(`the Deny of ${name} applies although only the other rows are cached`, async () => {
+    const { values, authorize } = setUp([]);
+    values.GROUP = { name: 'g', members: 1, inline: {}, attached: ['DENY'] };
+    values.USER = { ...user('ALLOW'), ...change };
+    await assert.rejects(authorize(), /explicit deny/);
+    await assert.rejects(authorize(), /explicit deny/);
+  });
+
+test('a policy is compiled once, however often it is needed', async () => {
+  const { rows, call } = setUp(['ALLOW']);
+  const permissions = new CallerPermissions(rows);
+  const compiled = async () => (await permissions.get(call.caller)).identity?.[0] ?? assert.fail();
+  assert.equal(await compiled(), await compiled());
+});
+
+test('a statement that allows many objects of a call is recorded once', async () => {
+  const { call, authorize } = setUp(['ALLOW']);
+  await authorize();
+  await authorize({ ...target, resource: 'arn:aws:s3:::b/other' });
+  assert.equal(call.record.allowedBy.length, 1);
+});
+
+test('not even a Deny stops an action that needs no permission', () =>
+  setUp(['DENY']).authorize({ ...target, needsNoPermission: true }));
+
+/** The caller has the id of a user who is denied everything. */
+function authorizeAs(caller: Partial<Caller>, more: Partial<Target> = {}, session?: object) {
+  const { call, authorize } = setUp(['DENY'], session);
+  Object.assign(call.caller, caller);
+  return authorize({ ...target, ...more });
+}
+
+test('a caller outside IAM never gets the policies of a user with the same id', async () => {
+  for (const type of ['WebIdentityUser', 'XksProxy', 'Anonymous'] as const)
+    await authorizeAs({ type }, { policy: text('Allow', { Principal: '*' }) });
+});
+
+test('the session of a root user needs no policy', () => authorizeAs({ type: 'Root' }, {}, { source: '' }));
+
+test('an anonymous caller gets no reason for a refusal', () =>
+  assert.rejects(authorizeAs({ type: 'Anonymous' }), { wireMessage: 'Access Denied' }));
+
+test("the server's own calls need no policy, but stay within their account", async () => {
+  const foreign = { account: '444455556666' } as Target;
+  await authorizeAs({ type: 'AWSService' });
+  await assert.rejects(authorizeAs({ type: 'AWSService' }, foreign), /on resource: arn:aws:s3:::b\/a/);
+  await assert.rejects(
+    authorizeAs({ type: 'AWSService' }, { ...foreign, unnamed: 'this key' }),
+    /on this key because the resource does not exist/,
   );
 });

@@ -61,6 +61,8 @@ test('malformed session tokens are refused', () => {
     'LKS2.e30',
     'FwoGZXIvYXdz',
     long,
+    // Base64 decoding would skip this character.
+    `${vector.token}\u0120`,
     ...[
       { source: undefined },
       { source: {} },

@@ -4,6 +4,7 @@ import { HttpHead } from '../../src/core/http-head.ts';
 export interface Credentials {
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
+  readonly sessionToken?: string;
 }
 
 export interface ToSign {

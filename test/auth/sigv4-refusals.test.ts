@@ -182,6 +182,30 @@ describe('incorrectly signed requests', () => {
     return headOf({ ...headers, Authorization: `${fieldsFor(names)}, Signature=${signature}` });
   };
 
+  test('a signed declaration of a hash that the body does not have', async () => {
+    const headers = {
+      host: 'localhost',
+      'x-amz-content-sha256': 'UNSIGNED-PAYLOAD',
+      'x-amz-date': '20261124T120000Z',
+    };
+    const names = Object.keys(headers).join(';');
+    const { terms } = parseAuthorization(`${fieldsFor(names)}, Signature=0`, true);
+    const canonical = canonicalRequest(headOf(headers), terms, 'normalised', bodyHash);
+    await refused(await signedByHand(headers, names, canonical), 'InvalidSignatureException', MISMATCH);
+  });
+
+  test('an empty field is skipped, and an empty path counts as a slash', async () => {
+    await authenticate(withAuthorization((text) => text.replace(',', ', ,')));
+    await authenticate(headOf(sign(), ''));
+  });
+
+  test('the signing key is passed on only for a body in signed chunks', async () => {
+    const streaming = 'STREAMING-AWS4-HMAC-SHA256-PAYLOAD';
+    const head = headOf(sign({ headers: { 'X-Amz-Content-Sha256': streaming } }));
+    assert.ok((await authenticate(head, streaming)).chunkSeed);
+    assert.equal((await authenticate(headOf(sign()))).chunkSeed, undefined);
+  });
+
   test('white space in values, as the SDKs sign it', async () => {
     const voila = Buffer.from('voilà').toString('latin1');
     for (const [sent, signed] of [

@@ -32,13 +32,13 @@ function rowsInMemory(): Rows {
 }
 
 function setUp() {
-  const state = { now: 0 };
+  const state = { now: 0, keys: [{ id: 1, created: 0 }] };
   const sessions = new ConsoleSessions({
     rows: rowsInMemory(),
     engine: { call: async () => ({ secret: '' }) } as unknown as Engine,
     isShared: false,
     clock: { now: () => state.now } as Clock,
-    sessionKeys: () => [{ id: 1, created: 0 }],
+    sessionKeys: () => state.keys,
     isDev: true,
   });
   return { state, sessions };
@@ -69,6 +69,15 @@ for (const [name, kind, caller, minutes] of [
     state.now = expires;
     assert.equal(await sessions.find(id), undefined);
   });
+
+test('a session ends when the key of its temporary credentials is dropped, although its own key is kept', async () => {
+  const { state, sessions } = setUp();
+  state.keys.unshift({ id: 2, created: 0 });
+  const { id } = await sessions.create('session', { ...root, session: temporary });
+  assert.ok(await sessions.find(id));
+  state.keys.pop();
+  assert.equal(await sessions.find(id), undefined);
+});
 
 test('a credential has 16 links', async () => {
   const { sessions } = setUp();

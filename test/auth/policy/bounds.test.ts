@@ -8,12 +8,13 @@ import { anonymous } from '../../../src/platform/auth/anonymous.ts';
 import {
   accountCallers,
   anonymousCallers,
+  callersOutside,
   entityCallers,
   rootCallers,
 } from '../../../src/platform/auth/caller-sets.ts';
 import type { Role, User } from '../../../src/platform/auth/directory/entity.ts';
-import { compile } from '../../../src/platform/auth/permissions.ts';
-import { bounds } from '../../../src/platform/auth/policy/bounds.ts';
+import { compile, compileStored } from '../../../src/platform/auth/permissions.ts';
+import { bounds, type CallerSet } from '../../../src/platform/auth/policy/bounds.ts';
 import { decide } from '../../../src/platform/auth/policy/decide.ts';
 import { principalOf } from '../../../src/platform/auth/principal-of.ts';
 import { requestContext } from '../../../src/platform/auth/request-context.ts';
@@ -153,4 +154,90 @@ test('`never` has no allowed member, `always` has no refused one, and most close
   }
   t.diagnostic(JSON.stringify(counts));
   assert.ok(counts.never >= 0.9 * counts.closed && counts.always > 500, JSON.stringify(counts));
+});
+
+/** Returns the bounds of reading the bucket's objects, under a bucket policy that allows everyone except as changed. */
+function boundsOf(callers: CallerSet, change: object) {
+  const Statement = { Effect: 'Allow', Principal: '*', Action: '*', Resource: '*', ...change };
+  const resource = compileStored(JSON.stringify({ Version: '2012-10-17', Statement }), 'resource');
+  return bounds(
+    { callers, action, resource: `${BUCKET}/`, isPrefix: true },
+    { resourceAccount: account, policyIsRequired: true },
+    { resource },
+  ).allowed;
+}
+
+const insiders = accountCallers(account, () => false);
+const outsiders = callersOutside(account, OTHER, () => false);
+const when = (operator: string, key: string, value: unknown) => ({
+  Condition: { [operator]: { [key]: value } },
+});
+const except = (NotResource: string) => ({ Resource: undefined, NotResource });
+
+for (const [name, callers, change, expected] of [
+  [
+    'outsiders, if the own account is required',
+    outsiders,
+    when('StringEquals', 'aws:PrincipalAccount', account),
+    'never',
+  ],
+  [
+    'outsiders, if an own ARN is required',
+    outsiders,
+    when('ArnLike', 'aws:PrincipalArn', `${IAM}:*`),
+    'never',
+  ],
+  [
+    'outsiders, if a third account is required',
+    outsiders,
+    when('StringEquals', 'aws:PrincipalAccount', '333333333333'),
+    'maybe',
+  ],
+  [
+    'outsiders, if accounts are compared as numbers',
+    outsiders,
+    when('NumericLessThan', 'aws:PrincipalAccount', account),
+    'maybe',
+  ],
+  [
+    'an account, if a role is required',
+    insiders,
+    when('ArnLike', 'aws:PrincipalArn', `${IAM}:role/*`),
+    'maybe',
+  ],
+  [
+    'an account, if a foreign ARN is required',
+    insiders,
+    when('ArnLike', 'aws:PrincipalArn', rootArn(OTHER)),
+    'never',
+  ],
+  [
+    'an account, if another key must be a foreign ARN',
+    insiders,
+    when('ArnLike', 'aws:SourceArn', rootArn(OTHER)),
+    'maybe',
+  ],
+  [
+    'an account, if an excluded ARN has a variable',
+    insiders,
+    when('StringNotLike', 'aws:PrincipalArn', `arn:aws:iam::${OTHER}:user/\${aws:username}`),
+    'maybe',
+  ],
+  ['an account, if one object is named', insiders, { Resource: `${BUCKET}/a` }, 'maybe'],
+  ['an account, if another bucket is named', insiders, { Resource: 'arn:aws:s3:::c/*' }, 'never'],
+  ['an account, if another bucket is excluded', insiders, except('arn:aws:s3:::c/*'), 'always'],
+  [
+    'an account, if an excluded resource has a variable',
+    insiders,
+    except(`arn:aws:s3:::c/\${aws:username}`),
+    'maybe',
+  ],
+  ['an account, if the stored policy is malformed', insiders, { Effect: 'allow' }, 'never'],
+] as const)
+  test(`the answer is \`${expected}\` for ${name}`, () => assert.equal(boundsOf(callers, change), expected));
+
+test('a spent budget gives `maybe`, but no other failure passes for an answer', () => {
+  const expensive = when('StringEquals', 'aws:Referer', Array(200).fill('x'));
+  assert.equal(boundsOf({ ...insiders, keys: () => ['y'.repeat(60_000)] }, expensive), 'maybe');
+  assert.throws(() => boundsOf({ ...insiders, keys: () => assert.fail('a defect') }, expensive), /a defect/);
 });
