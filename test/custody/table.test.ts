@@ -134,7 +134,11 @@ test('a path lists each rule, and each fact with its basis', () => {
   const lines = stepLines(pathSteps(path.step));
   const rules = lines.flatMap((line) => /\[rule (\d+)\]/.exec(line)?.[1] ?? []);
   assert.deepEqual(rules, ['5', '7', '10', '10']);
-  assert.ok(lines.some((line) => /keeper has the seal\. \(declared by the operator, 2026-11-01/.test(line)));
+  assert.ok(
+    lines.some((line) =>
+      /keeps the server’s seal has the seal\. \(declared by the operator, 2026-11-01/.test(line),
+    ),
+  );
   assert.ok(
     lines.some((line) => /copy in backup, encrypted under domain key\. \(recorded in the lineage/.test(line)),
   );
