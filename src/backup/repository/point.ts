@@ -1,4 +1,4 @@
-/** What the archives of a repository contain: docs/internals/formats/backup-repository.md. */
+/** Defines what the archives of a repository contain: docs/internals/formats/backup-repository.md. */
 
 import type { Row } from '../../platform/database/contract.ts';
 import type { FileRef } from '../../platform/database/table.ts';
