@@ -7,12 +7,13 @@ COPY . .
 RUN npm ci --ignore-scripts --prefer-offline --no-audit --no-fund \
  && npm run build \
  && npm run console \
+ && node tools/notices.mjs > THIRD-PARTY-NOTICES \
  && npm prune --omit=dev --ignore-scripts --no-audit --no-fund \
  && rm -rf node_modules/node-linux-*/include node_modules/node-linux-*/share node_modules/node-linux-*/lib \
  && rm -rf node_modules/@aws-sdk/*/dist-* node_modules/@smithy/*/dist-* \
  && mkdir -p /lockholm/console \
  && mv console/dist /lockholm/console/ \
- && mv bin dist node_modules package.json LICENSE /lockholm/
+ && mv bin dist node_modules package.json LICENSE THIRD-PARTY-NOTICES /lockholm/
 
 FROM docker.io/library/debian:trixie-slim
 RUN apt-get update \

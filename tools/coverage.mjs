@@ -35,7 +35,7 @@ function select({ positionals, again, 'first-tier': isFirstTier }) {
     const files = globSync(pattern)
       .map((file) => relative(root, file))
       .filter((file) => all.includes(file));
-    if (files.length === 0) throw new Failure(`No test file outside test/house/ matches ${pattern}.`);
+    if (files.length === 0) throw new Failure(`No test file that can be measured matches ${pattern}.`);
     return files;
   });
   const tests = new Set(named.length > 0 ? named : all);
@@ -119,6 +119,6 @@ await main(async () => {
   const tests = options.report ? [] : select(options);
   if (tests.length > 0) await withPrerequisites(tests, () => measureAll(tests, options.jobs));
   const results = readResults();
-  report(results);
+  report(results.filter(({ test, hash, outcome }) => outcome === 'passed' && hash === hashOf(test)));
   console.log(`\n${describeResults(results)} Open coverage/html/index.html.`);
 });

@@ -81,7 +81,8 @@ test('the seed decides the sample', () => {
 for (const [outcomes, isSound, expected, expectedRuns] of [
   [[], true, 'not reached', 0],
   [['passed', 'passed'], true, 'survived', 2],
-  [['failed', 'passed'], true, 'caught', 1],
+  [['failed', 'failed', 'passed'], true, 'caught', 2],
+  [['failed', 'passed', 'passed'], true, 'gave up', 3],
   [['failed', 'passed'], false, 'gave up', 2],
   [['timed out'], true, 'gave up', 1],
   [['passed', 'passed', 'failed'], true, 'gave up', 2],

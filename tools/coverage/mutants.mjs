@@ -68,7 +68,10 @@ export function findReaching({ path, trigger }, results) {
   return results.filter(({ sources }) => isReaching(sources[path])).sort((a, b) => cost(a) - cost(b));
 }
 
-/** Runs tests until one fails that passes without the mutant. A mutant has survived only if all of them passed. */
+/**
+ * Runs tests until one fails twice that passes without the mutant: a single failure could be an accident. A mutant has
+ * survived only if all of them passed.
+ */
 export async function judge(tests, budgetSeconds, { runMutated, passesUnchanged }) {
   if (tests.length === 0) return { verdict: 'not reached', reason: 'no measured test runs it' };
   const doubts = [];
@@ -83,8 +86,9 @@ export async function judge(tests, budgetSeconds, { runMutated, passesUnchanged 
     spent += seconds;
     if (outcome === 'passed') passed++;
     else if (outcome === 'timed out') doubts.push(`${each.test} timed out`);
-    else if (await passesUnchanged(each)) return { verdict: 'caught', reason: `by ${each.test}` };
-    else doubts.push(`${each.test} also fails without the mutant`);
+    else if (!(await passesUnchanged(each))) doubts.push(`${each.test} also fails without the mutant`);
+    else if ((await runMutated(each)).outcome !== 'failed') doubts.push(`${each.test} failed only once`);
+    else return { verdict: 'caught', reason: `by ${each.test}` };
   }
   const reason = [`${passed} of ${tests.length} test files passed`, ...doubts].join('; ');
   return { verdict: doubts.length > 0 ? 'gave up' : 'survived', reason };

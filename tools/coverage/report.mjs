@@ -61,7 +61,7 @@ export function report(results) {
   printRow('', COLUMNS);
   for (const folder of [...folders.keys()].sort())
     printSum(`${criticalFolders.includes(folder) ? '*' : ' '} ${folder}`, folders.get(folder));
-  printSum('* decide access or keep data', files.filter(criticalFolderOf));
+  printSum('* the marked folders', files.filter(criticalFolderOf));
   printSum('  all', files);
   const coverageMap = libCoverage.createCoverageMap();
   for (const file of files) coverageMap.addFileCoverage(file);

@@ -7,8 +7,15 @@ import { hashOf, pointsOf } from './source.mjs';
 
 const resultFile = (test) => inRoot('coverage', 'results', `${test}.json`);
 
-/** Returns the files of both tiers. House rules are left out, because they judge the source's text. */
-export const listTests = () => globSync('test/**/*.test.ts', { exclude: ['test/house/*'] }).sort();
+/** House rules judge the source's text, and the other two run only a copy of the project. */
+const UNMEASURED = [
+  'test/house/*',
+  'test/docs/container.system.test.ts',
+  'test/docs/new-service.system.test.ts',
+];
+
+/** Returns the files of both tiers. */
+export const listTests = () => globSync('test/**/*.test.ts', { exclude: UNMEASURED }).sort();
 
 /** Stores the outcome of a test file and the points that it reached. */
 export function writeResult(test, { outcome, seconds, output }, totals) {

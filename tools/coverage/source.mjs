@@ -4,7 +4,7 @@ import { existsSync, globSync, readFileSync } from 'node:fs';
 import { parseAst } from 'rolldown/parseAst';
 import { inRoot } from '../project.mjs';
 
-/** The folders that decide access or keep data. */
+/** The folders on which all services rely to decide access and to keep data. */
 export const criticalFolders = [
   'src/backup',
   'src/custody/rules',
