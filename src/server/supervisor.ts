@@ -84,7 +84,8 @@ const FRONT_FLAGS = [
   '--initial-old-space-size=128',
   // On a large machine, V8 lets the heap grow to four times what is live, and gives each thread 128 MiB for new objects.
   '--heap-growing-percent=50',
-  '--max-semi-space-size=16',
+  // Half of this saves 35 MiB, but small uploads then take a tenth more CPU time.
+  '--max-semi-space-size=32',
   // Few new objects survive, so helper threads would spend more time waiting for each other than collecting.
   '--no-parallel-scavenge',
 ];
