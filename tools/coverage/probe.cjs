@@ -85,7 +85,7 @@ function watchKills() {
 function flagsFor(args) {
   if (args.includes('--test')) return [];
   if (!args.includes('--permission')) return [preload];
-  if (/\/(?:sandbox|supervisor\.system)\.test\.ts$/.test(process.argv[1])) return [];
+  if (/\/(?:sandbox\.test|supervisor-fixture)\.ts$/.test(process.argv[1])) return [];
   return args.some((arg) => /\/(?:engine|hsm)\/main\.[jt]s$/.test(arg)) ? [...sandboxGrants, preload] : [];
 }
 
