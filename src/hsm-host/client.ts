@@ -6,7 +6,7 @@ import type { Term } from '../platform/database/leader.ts';
 import type { FieldType } from '../wire/codec.ts';
 import { routesOf } from '../wire/link.ts';
 import type { Commits } from './last-commit.ts';
-import { type HsmStatus, type PeerRoute, toFront, toHost } from './messages.ts';
+import { type HsmStatus, leaderMessages, type PeerRoute, toFront, toHost } from './messages.ts';
 
 type ToHost = typeof toHost;
 export type HostMessageName = keyof ToHost;
@@ -134,7 +134,9 @@ export class HostClient {
       this.#requestPair();
       throw new HsmError('unavailable', 'the host of the HSMs is being started');
     }
-    return (await this.#link.call(name, request)) as HostReply<N>;
+    // The custody reports of all accounts wait for what is read from a tenant's machine.
+    const deadlineMs = this.options.added && !leaderMessages.includes(name) ? PING_DEADLINE_MS : DEADLINE_MS;
+    return (await this.#link.call(name, request, deadlineMs)) as HostReply<N>;
   }
 
   /**

@@ -4,7 +4,15 @@
  * connection. No message contains key material in the clear.
  */
 
-import { auditHead, exportList, unwrappedList } from '../hsm/protocol/host-messages.ts';
+import { MAX_KEY_REPLACEMENTS, MAX_PEM_LENGTH } from '../hsm/protocol/chain.ts';
+import {
+  auditHead,
+  EXPORTS_PAGE,
+  exportList,
+  UNWRAPPED_PAGE,
+  unwrappedList,
+} from '../hsm/protocol/host-messages.ts';
+import { HANDLE, isTime, LINEAGE } from '../hsm/protocol/values.ts';
 import { isNetwork } from '../platform/api/http/trusted-proxies.ts';
 import {
   bytes,
@@ -22,38 +30,51 @@ import {
 } from '../wire/codec.ts';
 import { define, empty } from '../wire/link.ts';
 
+/** Defines a field whose decoding refuses invalid values, which closes the connection. */
+const checked = <T>(field: Field<T>, what: string, isValid: (value: T) => boolean): Field<T> => ({
+  write: field.write,
+  read(reader) {
+    const value = field.read(reader);
+    if (!isValid(value)) throw new FrameError(`no ${what}`);
+    return value;
+  },
+});
+
 /**
  * The host uses ids as names of files and folders, so it verifies them: the server may be on another machine, and
  * hostile.
  */
 const id = (kind: 'hsm' | 'cluster' | 'backup', orNone = false): Field<string> => {
   const form = /^([a-z]+)-[2-7a-zA-Z]{11,16}$/;
-  return {
-    write: text.write,
-    read(reader) {
-      const value = text.read(reader);
-      if (form.exec(value)?.[1] !== kind && !(orNone && value === ''))
-        throw new FrameError(`no id of kind ${kind}`);
-      return value;
-    },
-  };
+  return checked(
+    text,
+    `id of kind ${kind}`,
+    (value) => form.exec(value)?.[1] === kind || (orNone && value === ''),
+  );
 };
-const port: Field<number> = {
-  write: u32.write,
-  read(reader) {
-    const value = u32.read(reader);
-    if (value < 1 || value > 65_535) throw new FrameError('no port');
-    return value;
-  },
-};
-const network: Field<string> = {
-  write: text.write,
-  read(reader) {
-    const value = text.read(reader);
-    if (!isNetwork(value)) throw new FrameError('no network');
-    return value;
-  },
-};
+const port = checked(u32, 'port', (value) => value >= 1 && value <= 65_535);
+const network = checked(text, 'network', isNetwork);
+
+// The server stores the following values, and a tenant's host may be hostile.
+/** The limit leaves room for other line breaks than those that the tenant sent. */
+const pem = (count = 1) => checked(text, 'PEM', ({ length }) => length <= count * 2 * MAX_PEM_LENGTH);
+const sha256 = checked(bytes, 'SHA-256', ({ length }) => length === 32);
+const exportsPage = checked(
+  exportList,
+  'page of exports',
+  ({ exports }) =>
+    exports.length <= EXPORTS_PAGE && exports.every((each) => /^[0-9a-f]{16}\/[0-9a-f]{64}$/.test(each.id)),
+);
+const unwrappedPage = checked(
+  unwrappedList,
+  'page of keys',
+  ({ keys }) =>
+    keys.length <= UNWRAPPED_PAGE &&
+    keys.every(
+      ({ handle, lineage, created }) => HANDLE.test(handle) && LINEAGE.test(lineage) && isTime(created),
+    ),
+);
+
 const hsm = { hsmId: id('hsm') } as const;
 const backup = { backupId: id('backup') } as const;
 
@@ -73,10 +94,10 @@ const status = {
   state: u8,
   mode: u8,
   reason: text,
-  csr: text,
-  clusterCertificate: text,
-  trustAnchor: text,
-  certificate: text,
+  csr: pem(),
+  clusterCertificate: pem(),
+  trustAnchor: pem(),
+  certificate: pem(MAX_KEY_REPLACEMENTS),
   identity: bytes,
   changes: u64,
   saved: u64,
@@ -147,16 +168,12 @@ export const toHost = {
    * Creates a backup, replacing any with the same id. It is durable when the reply arrives. `hostOpens` is true if the
    * host secret can open it too.
    */
-  backup: define(
-    5,
-    struct({ ...hsm, ...backup }),
-    struct({ size: u32, sha256: bytes, keys: u32, hostOpens: flag }),
-  ),
+  backup: define(5, struct({ ...hsm, ...backup }), struct({ size: u32, sha256, keys: u32, hostOpens: flag })),
   /** Succeeds if the backup was removed before. */
   removeBackup: define(6, struct(backup), empty),
   /** Forwarded to the HSM (hsm/protocol/host-messages.ts). */
-  exports: define(7, struct({ ...hsm, after: text }), exportList),
-  unwrapped: define(8, struct({ ...hsm, after: text }), unwrappedList),
+  exports: define(7, struct({ ...hsm, after: text }), exportsPage),
+  unwrapped: define(8, struct({ ...hsm, after: text }), unwrappedPage),
   exportsRecorded: define(14, struct({ ...hsm, ids: list(text) }), empty),
   /** Returns the machine id from the host's data folder; empty if the host runs on the server's machine. */
   identify: define(9, empty, struct({ machine: text })),

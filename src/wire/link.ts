@@ -110,6 +110,8 @@ interface Expected {
 const CLOSED = 'the connection is closed';
 const DEADLINE_MS = 30_000;
 const SWEEP_MS = 500;
+/** The other end may be hostile, and its error messages are logged. */
+const MAX_MESSAGE = 4096;
 
 /** One end of a connection. It sends the requests in `Out` and serves those in `options.routes`. */
 export class Link<Out extends Table, Code extends string> {
@@ -276,5 +278,5 @@ function readError<Code extends string>(body: Reader, { type, codes }: LinkError
   const message = text.read(body);
   body.end();
   if (code === undefined) throw new FrameError('an unknown error code');
-  return new type(code, message);
+  return new type(code, message.slice(0, MAX_MESSAGE));
 }

@@ -80,7 +80,7 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
     : []),
   ...[...new Set(unreachableClusters(collected))].map(
     (cluster) =>
-      `No HSM of ${cluster} can be asked now which keys left it. Unlock one, or add the receipt of an exported key: lockholm custody receipt add FILE`,
+      `No HSM of ${cluster} can be asked now which keys left it. Unlock one, check the account’s storage limit if it is on your own machine, or add the receipt of an exported key: lockholm custody receipt add FILE`,
   ),
 ];
 

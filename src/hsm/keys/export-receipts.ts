@@ -3,11 +3,9 @@
  * process exits, in case the host has not read them yet.
  */
 import type { Hsm } from '../operations/operation.ts';
+import { EXPORTS_PAGE } from '../protocol/host-messages.ts';
 
 export type ExportReceipt = ReturnType<Hsm['keys']['everyExport']>[number];
-
-/** A receipt is about 2 KiB, and a page must fit into a frame of 1 MiB. */
-const MAX_PAGE = 100;
 
 /** Reads receipts from the vault or, after zeroization, from a copy in memory. */
 export class ExportReceipts {
@@ -25,6 +23,6 @@ export class ExportReceipts {
   /** A page in the order of ids, which starts after the id `after`. Throws `state`. */
   page(after: string, unlocked: () => Hsm): readonly ExportReceipt[] {
     const all = this.#kept ?? unlocked().keys.everyExport();
-    return all.filter(({ id }) => id > after).slice(0, MAX_PAGE);
+    return all.filter(({ id }) => id > after).slice(0, EXPORTS_PAGE);
   }
 }

@@ -6,6 +6,7 @@ import { fromTemplate, isSet, numberOf } from '../objects/attributes.ts';
 import { isSecretSize, publicKeyOf } from '../objects/material.ts';
 import { type HsmObject, hasSecret, objectOf } from '../objects/object.ts';
 import { HsmError } from '../protocol/errors.ts';
+import { UNWRAPPED_PAGE } from '../protocol/host-messages.ts';
 import {
   type KeyOrigin,
   type KeyProtection,
@@ -21,7 +22,6 @@ import { convertedTemplate } from './earlier-rules.ts';
 const HANDLE_SIZE = 8;
 const LINEAGE_SIZE = 16;
 const CHECK_VALUE_SIZE = 3;
-const MAX_FROM_OUTSIDE_AT_ONCE = 500;
 
 export interface NewKey extends Pick<Key, 'label' | 'extractable' | 'material' | 'extension'> {
   readonly usage: KeyUsage;
@@ -167,7 +167,7 @@ export class Keys {
       .filter(([handle, key]) => handle > after && wasOutside(key))
       .map(([handle, { lineage, created, origin }]) => ({ handle, lineage, created, origin }))
       .sort(byHandle)
-      .slice(0, MAX_FROM_OUTSIDE_AT_ONCE);
+      .slice(0, UNWRAPPED_PAGE);
   }
 
   #stored(handle: string, user: string): HsmObject {

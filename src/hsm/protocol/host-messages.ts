@@ -17,6 +17,10 @@ export type Bootstrap = (typeof bootstraps)[number];
 /** The number of the last entry of the audit log, and the SHA-256 of its line, hexadecimal. */
 export const auditHead = struct({ sequence: u64, hash: text });
 
+/** A receipt is about 2 KiB, and a page must fit into a frame of 1 MiB. */
+export const EXPORTS_PAGE = 100;
+export const UNWRAPPED_PAGE = 500;
+
 export const exportList = struct({ exports: list(struct({ id: text, receipt: bytes })) });
 /** `created`: milliseconds since 1970. `origin` indexes keyOrigins. */
 export const unwrappedList = struct({

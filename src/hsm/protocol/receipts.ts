@@ -140,10 +140,18 @@ function readSigned(
   const signed = Buffer.from(RECEIPT_PREFIX + statement);
   if (!verify('sha256', signed, parseCertificate(certificate).publicKey, signature))
     throw untrusted('the signature is wrong');
-  const stated = JSON.parse(statement) as Statement;
-  if (who.hsmId !== stated.hsmId || who.clusterId !== stated.clusterId)
+  const stated = parseStatement(statement);
+  if (who.hsmId !== stated?.hsmId || who.clusterId !== stated.clusterId)
     throw untrusted('the receipt was not signed by the HSM that it names');
   return { stated, chain, cluster };
+}
+
+function parseStatement(statement: string): Statement | null {
+  try {
+    return JSON.parse(statement);
+  } catch {
+    throw untrusted('the statement is not JSON');
+  }
 }
 
 /** Decodes a receipt without verifying it. Throws `untrusted` if the form is wrong. */

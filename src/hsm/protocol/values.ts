@@ -108,6 +108,10 @@ export const USER_NAME = /^[a-zA-Z0-9_.@-]{1,31}$/;
 export const PASSWORD = /^[\x20-\x7e]{7,32}$/;
 export const LABEL = /^[\x20-\x7e]{1,126}$/;
 export const HANDLE = /^[0-9a-f]{16}$/;
+export const LINEAGE = /^[0-9a-f]{32}$/;
+/** Whether this is a number of milliseconds since 1970 that can be shown as a date. */
+export const isTime = (time: number): boolean =>
+  Number.isInteger(time) && time >= 0 && time < Date.UTC(10_000);
 export const DEVICE_NAME = /^[a-z0-9][a-z0-9-]{0,31}$/;
 export const MAX_PIN = 256;
 export const MAX_USERS = 1024;

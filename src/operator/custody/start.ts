@@ -14,7 +14,7 @@ import { rowWarnings } from '../../log/operations/refused-rows.ts';
 import type { ServerTree } from '../../log/tree/tree.ts';
 import type { FreshRows } from '../../platform/audit/fresh-rows/fresh-rows.ts';
 import type { Audit } from '../../platform/audit/open-audit.ts';
-import { retryConflicts } from '../../platform/database/conflict.ts';
+import { ignoreConflict, retryConflicts } from '../../platform/database/conflict.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { hasOverdueJob } from '../../platform/jobs/job-record.ts';
 import type { ServiceHost } from '../../platform/service/host.ts';
@@ -131,9 +131,17 @@ async function refreshHsmStatus(hsmId: string, { host }: CloudHsm): Promise<void
   }
 }
 
+/** Every report reads the HSMs of all accounts. A tenant's machine that needs longer counts as not reached. */
+const READING_MS = 20_000;
+
 /** The reconciler may be recording the same exports, so retry after a conflict. */
-const recordedExports = (cluster: ClusterRecord, cloudHsm: CloudHsm): Promise<boolean> =>
-  retryConflicts(() => recordExports(cluster, cloudHsm));
+function recordedExports(cluster: ClusterRecord, cloudHsm: CloudHsm): Promise<boolean> {
+  const deadline = performance.now() + READING_MS;
+  // A tenant's machine can cause a conflict each time, which must not fail the reports of others.
+  return retryConflicts(() => recordExports(cluster, cloudHsm, deadline)).catch(
+    (error: unknown) => ignoreConflict(error) ?? false,
+  );
+}
 
 /**
  * Whether deleted data may still be in the files of the store. Overdue jobs count too, because they may wait while

@@ -27,6 +27,8 @@ export interface ClusterEvent extends AccountRegion {
   readonly name: ClusterEventName;
   readonly resources: readonly string[];
   readonly additionalEventData: JsonObject;
+  /** See `ServiceEvent.isRequested`. */
+  readonly isRequested?: true;
 }
 
 export interface ClusterEvents {

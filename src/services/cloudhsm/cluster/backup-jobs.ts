@@ -215,6 +215,9 @@ async function hasSpaceForBackup(cluster: ClusterRecord, now: number, parts: Clo
   return last === undefined || now - last.created >= Math.floor(chargedBytesOf(last) / MIB) * DAY_MS;
 }
 
+/** A tenant's machine can be slow on purpose, so after this time the job gives up its slot, and a new one continues. */
+const EXPIRY_TURN_MS = 60_000;
+
 /** Deletes backups older than the cluster's retention. The newest one is always kept. */
 export async function expireBackups(timer: ClusterTimer, now: number, parts: CloudHsm): Promise<void> {
   const cluster = await parts.clusters.get(timer, timer.clusterId);
@@ -224,7 +227,11 @@ export async function expireBackups(timer: ClusterTimer, now: number, parts: Clo
   const ready = backups.filter(({ value }) => value.state === 'READY');
   const expired = ready.slice(1).filter(({ value }) => !value.neverExpires && value.created < oldest);
   const interrupted = backups.filter(({ value }) => value.isErasing && value.state !== 'DELETED');
-  for (const stored of [...interrupted, ...expired]) await condemn(stored, now, parts);
+  const deadline = performance.now() + EXPIRY_TURN_MS;
+  for (const stored of [...interrupted, ...expired]) {
+    if (performance.now() > deadline) return parts.rows.commit(parts.timers.expireBackups(timer, now));
+    await condemn(stored, now, parts);
+  }
 }
 
 const backupEvent = (backup: BackupRecord, name: ClusterEventName): ClusterEvent => ({

@@ -4,32 +4,75 @@
  */
 
 import { HsmError } from '../../../hsm/protocol/errors.ts';
-import { readFamilyReceipt } from '../../../hsm/protocol/receipts.ts';
-import { type HsmState, keyOrigins } from '../../../hsm/protocol/values.ts';
-import type { HostReply } from '../../../hsm-host/client.ts';
-import { joinChanges } from '../../../platform/database/table.ts';
+import { type ExportStatement, readFamilyReceipt } from '../../../hsm/protocol/receipts.ts';
+import { HANDLE, type HsmState, isTime, keyOrigins, LINEAGE } from '../../../hsm/protocol/values.ts';
+import { QuotaError } from '../../../platform/api/limits.ts';
+import type { RowsChange } from '../../../platform/database/rows-contract.ts';
 import { type Export, findExport, recordExport, recordUnwrapped } from '../../kms/index.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
-import { type ClusterRecord, putCluster, putHsm, type StoredCluster } from '../cluster.ts';
+import {
+  type ClusterRecord,
+  type HsmRecord,
+  locationOf,
+  putCluster,
+  putHsm,
+  type StoredCluster,
+} from '../cluster.ts';
+import type { ClusterEventName } from '../events.ts';
+import { isTenantMachine } from '../machines/machine.ts';
 import { firstKeyOf } from './certificates.ts';
 import { eventOf } from './progress.ts';
 
-/**
- * Records the cluster's exports, which any one active HSM can report in full. Returns false if no HSM could, so that
- * some may be missing. Rejects with StoreError `conflict` if another caller records them concurrently.
- */
-export async function recordExports(cluster: ClusterRecord, parts: CloudHsm): Promise<boolean> {
-  const inState = (state: HsmState) => cluster.hsms.filter(({ id }) => parts.host.state(id) === state);
-  // Other HSMs may lack the last exports of an erased one, which reports them until its process ends.
-  let erased = 0;
-  for (const { id } of inState('zeroized')) if (await tryRecordFrom(id, cluster, parts)) erased += 1;
-  for (const { id } of inState('active')) if (await tryRecordFrom(id, cluster, parts)) return true;
-  return erased > 0 && erased === cluster.hsms.length;
+/** That is a million receipts, whose ids alone would not fit into the backup of a cluster. */
+const MAX_PAGES = 10_000;
+/** A job that removes an HSM occupies one of the few slots that all accounts share. */
+const LAST_READING_MS = 120_000;
+
+/** One attempt to read the lists of one HSM. */
+interface Reading {
+  readonly cluster: ClusterRecord;
+  readonly hsmId: string;
+  readonly isOnTenantMachine: boolean;
+  readonly deadline: number;
 }
 
-async function tryRecordFrom(hsmId: string, cluster: ClusterRecord, parts: CloudHsm): Promise<boolean> {
+/**
+ * Records the cluster's exports, which any one active HSM can report in full. Returns false if some may be missing: no
+ * HSM could report them, or a limit ended the reading. Rejects with StoreError `conflict` if another caller records them
+ * concurrently.
+ *
+ * A tenant's machine is asked for no page after `deadline`, on the clock of `performance.now()`. A caller for which other
+ * accounts wait MUST set it. The reconciler does not, so that even the longest list is recorded in the end.
+ */
+export async function recordExports(
+  cluster: ClusterRecord,
+  parts: CloudHsm,
+  deadline = Number.POSITIVE_INFINITY,
+): Promise<boolean> {
+  const inState = (state: HsmState) => cluster.hsms.filter(({ id }) => parts.host.state(id) === state);
+  const tryRecord = (hsm: HsmRecord) => {
+    const isOnTenantMachine = isTenantMachine(locationOf(cluster, hsm).machine);
+    return tryRecordFrom({ cluster, hsmId: hsm.id, isOnTenantMachine, deadline }, parts);
+  };
   try {
-    await recordFrom(hsmId, cluster, parts);
+    // Other HSMs may lack the last exports of an erased one, which reports them until its process ends.
+    let erased = 0;
+    for (const hsm of inState('zeroized')) if (await tryRecord(hsm)) erased += 1;
+    for (const hsm of inState('active')) if (await tryRecord(hsm)) return true;
+    return erased > 0 && erased === cluster.hsms.length;
+  } catch (error) {
+    // An HSM had more than was recorded, so the shorter list of another must not count as complete.
+    if (!(error instanceof QuotaError)) throw error;
+    return false;
+  }
+}
+
+async function tryRecordFrom(reading: Reading, parts: CloudHsm): Promise<boolean> {
+  try {
+    await readPages(reading, (after) => recordReceipts(reading, after, parts));
+    // An erased HSM does not report unwrapped keys. An HSM that is restored from its backup does.
+    if (parts.host.state(reading.hsmId) !== 'zeroized')
+      await readPages(reading, (after) => recordUnwrappedKeys(reading, after, parts));
     return true;
   } catch (error) {
     if (!(error instanceof HsmError)) throw error;
@@ -37,29 +80,49 @@ async function tryRecordFrom(hsmId: string, cluster: ClusterRecord, parts: Cloud
   }
 }
 
-async function recordFrom(hsmId: string, cluster: ClusterRecord, parts: CloudHsm): Promise<void> {
-  const read = receiptReader(cluster);
-  let after = '';
-  for (;;) {
-    const { exports }: HostReply<'exports'> = await parts.host.call('exports', { hsmId, after });
-    const last = exports.at(-1);
-    if (last === undefined) break;
-    const stored = exports.filter(({ receipt }) => receipt.length > 0);
-    for (const { id, receipt } of exports)
-      if (receipt.length === 0) await checkRemoved(id, hsmId, cluster, parts);
-    const verified = stored.map(({ receipt }) => read(receipt));
-    const changes = verified.map((each) => recordExport(parts.rows, cluster.account, each));
-    const change = joinChanges(...(await Promise.all(changes)));
-    if (change.put?.length) await parts.events.commit(change, eventOf(cluster, 'RecordExports', hsmId));
-    await acknowledge(
-      hsmId,
-      stored.map(({ id }) => id),
-      parts,
-    );
-    after = last.id;
+/** `readPage` returns the last id of its page, or undefined if that is empty. Rejects with QuotaError at a limit. */
+async function readPages(
+  { hsmId, isOnTenantMachine, deadline }: Reading,
+  readPage: (after: string) => Promise<string | undefined>,
+): Promise<void> {
+  let after: string | undefined = '';
+  for (let pages = 0; after !== undefined; pages += 1) {
+    if (pages === MAX_PAGES || (isOnTenantMachine && performance.now() > deadline))
+      throw new QuotaError('limit', `The list of ${hsmId} is too long or too slow.`);
+    after = await readPage(after);
   }
-  // An erased HSM does not report unwrapped keys. An HSM that is restored from its backup does.
-  if (parts.host.state(hsmId) === 'active') await recordUnwrappedKeys(hsmId, cluster, parts);
+}
+
+/** A tenant's machine can invent records without end, so the account's limit and the disk's reserve apply to them. */
+async function commitPage(
+  { cluster, hsmId, isOnTenantMachine }: Reading,
+  name: ClusterEventName,
+  inserts: readonly RowsChange[],
+  { events }: CloudHsm,
+): Promise<void> {
+  // Copies of a key have one lineage, and two keys can be wrapped into the same bytes. The first record stays.
+  const all = inserts.flatMap((each) => each.put ?? []);
+  const put = [...Map.groupBy(all, ({ id }) => id).values()].flatMap((same) => same.slice(0, 1));
+  if (put.length === 0) return;
+  await events.commit(
+    { put },
+    { ...eventOf(cluster, name, hsmId), ...(isOnTenantMachine && { isRequested: true }) },
+  );
+}
+
+async function recordReceipts(reading: Reading, after: string, parts: CloudHsm): Promise<string | undefined> {
+  const { cluster, hsmId } = reading;
+  const read = receiptReader(cluster);
+  const { exports } = await parts.host.call('exports', { hsmId, after });
+  const stored = exports.filter(({ receipt }) => receipt.length > 0);
+  for (const { id, receipt } of exports)
+    if (receipt.length === 0) await checkRemoved(id, hsmId, cluster, parts);
+  const verified = stored.map(({ receipt }) => read(receipt));
+  const changes = verified.map((each) => recordExport(parts.rows, cluster.account, each));
+  await commitPage(reading, 'RecordExports', await Promise.all(changes), parts);
+  const ids = stored.map(({ id }) => id);
+  if (ids.length > 0) await acknowledge(hsmId, ids, parts);
+  return exports.at(-1)?.id;
 }
 
 /**
@@ -87,27 +150,40 @@ async function acknowledge(hsmId: string, ids: readonly string[], { host }: Clou
   }
 }
 
-async function recordUnwrappedKeys(hsmId: string, cluster: ClusterRecord, parts: CloudHsm): Promise<void> {
-  let after = '';
-  for (;;) {
-    const { keys }: HostReply<'unwrapped'> = await parts.host.call('unwrapped', { hsmId, after });
-    const last = keys.at(-1);
-    if (last === undefined) return;
-    const changes = keys.map(({ handle, lineage, created: time, origin }) =>
-      recordUnwrapped(parts.rows, cluster.account, {
-        clusterId: cluster.id,
-        hsmId,
-        handle,
-        lineage,
-        time,
-        origin: keyOrigins[origin] ?? 'imported',
-      }),
-    );
-    const change = joinChanges(...(await Promise.all(changes)));
-    if (change.put?.length) await parts.events.commit(change, eventOf(cluster, 'RecordUnwrapped', hsmId));
-    after = last.handle;
-  }
+async function recordUnwrappedKeys(
+  reading: Reading,
+  after: string,
+  parts: CloudHsm,
+): Promise<string | undefined> {
+  const { cluster, hsmId } = reading;
+  const { keys } = await parts.host.call('unwrapped', { hsmId, after });
+  const changes = keys.map(({ handle, lineage, created: time, origin }) =>
+    recordUnwrapped(parts.rows, cluster.account, {
+      clusterId: cluster.id,
+      hsmId,
+      handle,
+      lineage,
+      time,
+      origin: keyOrigins[origin] ?? 'imported',
+    }),
+  );
+  await commitPage(reading, 'RecordUnwrapped', await Promise.all(changes), parts);
+  return keys.at(-1)?.handle;
 }
+
+const SHA256 = /^[0-9a-f]{64}$/;
+const NAME = /^[\w-]{1,64}$/;
+const hasForm = (form: RegExp, ...values: readonly unknown[]): boolean =>
+  values.every((value) => typeof value === 'string' && form.test(value));
+
+/** The owner of a machine can obtain the key of its HSMs, and sign any JSON. */
+const isWellFormed = ({ wrapped, wrappingKey = wrapped, ...stated }: ExportStatement): boolean =>
+  hasForm(NAME, stated.clusterId, stated.hsmId) &&
+  hasForm(HANDLE, stated.handle) &&
+  hasForm(LINEAGE, stated.lineage) &&
+  hasForm(SHA256, wrapped, wrappingKey) &&
+  keyOrigins.includes(stated.origin) &&
+  isTime(stated.time);
 
 /** Returns a function that verifies an export receipt of this cluster, or throws HsmError `untrusted`. */
 function receiptReader({ initialization }: ClusterRecord): (receipt: Uint8Array) => Export {
@@ -115,7 +191,8 @@ function receiptReader({ initialization }: ClusterRecord): (receipt: Uint8Array)
   const family = firstKeyOf(initialization);
   return (receipt) => {
     const statement = readFamilyReceipt(receipt, family, initialization.activationKey);
-    if (statement.type !== 'export') throw new HsmError('untrusted', 'the receipt is not an export receipt');
+    if (statement.type !== 'export' || !isWellFormed(statement))
+      throw new HsmError('untrusted', 'the receipt is not an export receipt');
     const { clusterId, hsmId, lineage, time, wrapped, wrappingKey, handle, origin } = statement;
     const under = wrappingKey === undefined ? {} : { publicKeyHash: wrappingKey };
     return {
@@ -144,7 +221,7 @@ export async function recordLastExports(
   parts: CloudHsm,
 ): Promise<void> {
   const { value: cluster } = stored;
-  const isComplete = await recordExports(cluster, parts);
+  const isComplete = await recordExports(cluster, parts, performance.now() + LAST_READING_MS);
   const others = cluster.hsms.filter(({ id }) => id !== removed);
   const canReportLater = others.some(({ id }) => parts.host.state(id) !== 'zeroized');
   const isRecorded = cluster.hsms.some(({ id, heard }) => id === removed && heard);

@@ -28,8 +28,12 @@ export interface Progress {
   readonly event: ClusterEvent;
 }
 
-/** Returns the next update with its journal event, or undefined if the row is up to date. */
-export function progressOf(stored: StoredCluster, parts: CloudHsm): Progress | undefined {
+/**
+ * Returns the next update with its journal event, or undefined if the row is up to date. If `isRationed`, it returns only
+ * updates without which the row would look safer than the cluster is. An HSM cannot repeat those, because the updates
+ * that undo them wait.
+ */
+export function progressOf(stored: StoredCluster, parts: CloudHsm, isRationed = false): Progress | undefined {
   const { value: cluster } = stored;
   for (const { id, names } of machinesOf(cluster)) {
     const name = parts.host.find({ account: cluster.account, machine: id })?.machine;
@@ -40,16 +44,24 @@ export function progressOf(stored: StoredCluster, parts: CloudHsm): Progress | u
   for (const hsm of membersOf(stored.value)) {
     const status = parts.host.status(hsm.id);
     if (status === undefined || !status.running) continue;
-    const step = tamperingStep(stored, hsm, parts) ?? stepOf(stored, hsm, status, parts);
+    const step =
+      tamperingStep(stored, hsm, parts, isRationed) ??
+      exposureStep(stored, hsm, status, parts) ??
+      (isRationed ? undefined : stepOf(stored, hsm, status, parts));
     if (step !== undefined) return step;
   }
   return undefined;
 }
 
 /** Committing the event with the row puts it into the tenant's log exactly once. */
-function tamperingStep(stored: StoredCluster, hsm: HsmRecord, { host }: CloudHsm): Progress | undefined {
+function tamperingStep(
+  stored: StoredCluster,
+  hsm: HsmRecord,
+  { host }: CloudHsm,
+  isRationed: boolean,
+): Progress | undefined {
   const tampering = tamperingOf(hsm, host);
-  if (tampering === (hsm.tampering ?? null)) return undefined;
+  if (tampering === (hsm.tampering ?? null) || (tampering === null && isRationed)) return undefined;
   const event = eventOf(stored.value, tampering === null ? 'UpdateCluster' : 'HsmTampered', hsm.id);
   const additionalEventData = {
     ...event.additionalEventData,
@@ -57,6 +69,21 @@ function tamperingStep(stored: StoredCluster, hsm: HsmRecord, { host }: CloudHsm
     state: host.state(hsm.id) ?? 'unknown',
   };
   return { change: putHsm(stored, hsm.id, { tampering }), event: { ...event, additionalEventData } };
+}
+
+/** Records that an HSM was unlocked, or that the seal opens it. */
+function exposureStep(
+  stored: StoredCluster,
+  hsm: HsmRecord,
+  status: HsmStatus,
+  { host }: CloudHsm,
+): Progress | undefined {
+  if (host.state(hsm.id) !== 'active') return undefined;
+  const event = eventOf(stored.value, 'UpdateCluster', hsm.id);
+  if (modes[status.mode] === 'unattended' && stored.value.start !== 'unattended')
+    return { change: putCluster(stored, { start: 'unattended' }), event };
+  if ((hsm.lockedSince ?? null) === null) return undefined;
+  return { change: putHsm(stored, hsm.id, { lockedSince: null }), event };
 }
 
 function stepOf(
@@ -97,12 +124,10 @@ function stepOf(
     const backup = createBackupWithJob({ ...cluster, initialization }, parts.clock.now(), parts);
     return change('UpdateCluster', { initialization }, backup);
   }
-  const start = modes[status.mode];
-  if (state === 'active' && start !== undefined && start !== cluster.start)
-    return change('UpdateCluster', { start });
-  const isLocked = state === 'locked';
-  if ((isLocked || state === 'active') && isLocked === ((hsm.lockedSince ?? null) === null)) {
-    const lockedSince = isLocked ? parts.clock.now() : null;
+  const areAllAttended = state === 'active' && active.every(({ mode }) => modes[mode] === 'attended');
+  if (areAllAttended && cluster.start !== 'attended') return change('UpdateCluster', { start: 'attended' });
+  if (state === 'locked' && (hsm.lockedSince ?? null) === null) {
+    const lockedSince = parts.clock.now();
     return change('UpdateCluster', { hsms: changeHsm(cluster.hsms, hsm.id, { lockedSince }) });
   }
   if (hsm.state !== 'CREATE_IN_PROGRESS' || !isMade(hsm, state)) return undefined;

@@ -4,12 +4,15 @@
  */
 
 import type { Log } from '../../../core/log.ts';
+import { TokenBucket } from '../../../core/token-bucket.ts';
 import { HsmError } from '../../../hsm/protocol/errors.ts';
 import type { RunRequest } from '../../../hsm-host/messages.ts';
 import { isConflict } from '../../../platform/database/conflict.ts';
 import type { Term } from '../../../platform/database/leader.ts';
+import { remoteCopiesOf } from '../backup.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { type ClusterRecord, clusterTable, locationOf, type StoredCluster } from '../cluster.ts';
+import { isTenantMachine } from '../machines/machine.ts';
 import { machineProblem } from '../rules/machine.ts';
 import { AuditHeads } from './audit-heads.ts';
 import { eraseLeftBackups } from './backup-jobs.ts';
@@ -23,6 +26,8 @@ import { tamperingOf } from './tampering.ts';
 export type ClusterLog = Pick<Log, 'warn' | 'error'>;
 
 const RETRY_MS = 1000;
+/** A tenant's machine can change its reports without end. This bounds the commits and the log entries that follow. */
+const RATION = { burst: 200, perSecond: 1 / 60 };
 /** These begin the names of tasks about many clusters, and an account may follow. The others are named by the id of their cluster's row. */
 const ALL_CLUSTERS = 'all clusters';
 const LEFT_BACKUPS = 'left backups';
@@ -49,6 +54,8 @@ export class Reconciler {
   /** The ids of HSMs that reported tampering, by the row id of their cluster. */
   readonly #tampered = new Map<string, readonly string[]>();
   readonly #auditHeads = new AuditHeads();
+  /** Keyed by account for commits, and by event and task for log entries. */
+  readonly #rations = new Map<string, TokenBucket>();
   #term: Term | undefined;
   #stopped = false;
 
@@ -99,6 +106,8 @@ export class Reconciler {
   async stop(): Promise<void> {
     this.#stopped = true;
     for (const retry of this.#retries.values()) clearTimeout(retry);
+    // A tenant's machine could keep a pass waiting.
+    for (const host of this.#parts.host.remote) if (host.options.added) host.close();
     await Promise.all(this.#running.values());
   }
 
@@ -124,18 +133,26 @@ export class Reconciler {
     try {
       while (!this.#stopped && this.#wanted.delete(task)) await this.#perform(task);
     } catch (error) {
-      if (!isTemporary(error)) this.#log.warn('cluster-not-followed', { cluster: task, error });
+      if (!isTemporary(error)) this.#logRationed('warn', 'cluster-not-followed', task, { error });
       this.#retries.set(task, setTimeout(() => this.#schedule(task), RETRY_MS).unref());
     }
     this.#running.delete(task);
   }
 
   async #perform(task: string): Promise<void> {
+    if (task === LEFT_BACKUPS) return this.#term?.run(() => this.#findLeftBackups());
     if (task.startsWith(LEFT_BACKUPS))
       return this.#term?.run(() => eraseLeftBackups(this.#parts, task.slice(LEFT_BACKUPS.length)));
     if (!task.startsWith(ALL_CLUSTERS)) return this.#pass(task);
     for await (const { id, value } of this.#parts.clusters.everywhere(task.slice(ALL_CLUSTERS.length)))
       if (value.hsms.length > 0 || value.elsewhere !== undefined) this.reconcile(id);
+  }
+
+  /** Each account gets a task of its own, so that a tenant's slow machine does not delay the erasure for others. */
+  async #findLeftBackups(): Promise<void> {
+    for await (const { value } of this.#parts.backups.everywhere())
+      if (value.state === 'DELETED' && remoteCopiesOf(value).length > 0)
+        this.#schedule(LEFT_BACKUPS + value.account);
   }
 
   async #pass(id: string): Promise<void> {
@@ -169,12 +186,33 @@ export class Reconciler {
     await Promise.all(
       reachable.map((hsm) => this.#requestRun(runRequest(cluster, hsm, { removed, limit }, this.#parts))),
     );
-    const progress = progressOf(stored, this.#parts);
-    if (progress !== undefined) await this.#parts.events.commit(progress.change, progress.event);
+    const isUpdated = await this.#updateRow(stored);
     // The new row may require another step.
-    if (progress !== undefined || (await eraseLostHsm(stored, this.#parts))) this.reconcile(stored.id);
+    if (isUpdated || (await eraseLostHsm(stored, this.#parts))) this.reconcile(stored.id);
     await this.#recordNewExports(cluster);
     await this.#auditHeads.record(stored, this.#parts);
+  }
+
+  /** Returns whether it has committed an update. One that has to wait follows a later report: hosts send one every ten seconds. */
+  async #updateRow(stored: StoredCluster): Promise<boolean> {
+    const { value: cluster } = stored;
+    const hasTenantMachine = cluster.hsms.some((hsm) => isTenantMachine(locationOf(cluster, hsm).machine));
+    const ration = hasTenantMachine ? this.#rationOf(cluster.account) : undefined;
+    const isRationed = ration !== undefined && ration.waitMs(performance.now()) > 0;
+    const progress = progressOf(stored, this.#parts, isRationed);
+    if (progress === undefined) return false;
+    await this.#parts.events.commit(progress.change, progress.event);
+    ration?.spend(1, performance.now());
+    return true;
+  }
+
+  #logRationed(level: keyof ClusterLog, event: string, task: string, facts: object): void {
+    if (this.#rationOf(`${event} ${task}`).take(performance.now()))
+      this.#log[level](event, { cluster: task, ...facts });
+  }
+
+  #rationOf(key: string): TokenBucket {
+    return this.#rations.getOrInsertComputed(key, () => new TokenBucket(RATION));
   }
 
   /** This does not depend on a commit, so that a full disk cannot hide tampering. */
@@ -183,7 +221,7 @@ export class Reconciler {
     const found = value.hsms.filter((hsm) => tamperingOf(hsm, host) !== null);
     for (const hsm of found)
       if (!this.#tampered.get(id)?.includes(hsm.id))
-        this.#log.error('hsm-tampered', { cluster: id, hsm: hsm.id, tampering: tamperingOf(hsm, host) });
+        this.#logRationed('error', 'hsm-tampered', id, { hsm: hsm.id, tampering: tamperingOf(hsm, host) });
     if (found.length === 0) this.#tampered.delete(id);
     else
       this.#tampered.set(

@@ -1,0 +1,375 @@
+/** A tenant controls its own HSM machine, and must not be able to hurt other tenants with it. */
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { type TestContext, test } from 'node:test';
+import { setImmediate as turn } from 'node:timers/promises';
+import { hsmCertificate, newKey, signingRequest, signWith } from '../../src/hsm/certificates.ts';
+import { HsmError } from '../../src/hsm/protocol/errors.ts';
+import { HsmLink } from '../../src/hsm/protocol/link.ts';
+import { encodeReceipt, RECEIPT_PREFIX } from '../../src/hsm/protocol/receipts.ts';
+import { hsmStates, modes } from '../../src/hsm/protocol/values.ts';
+import { HostClient } from '../../src/hsm-host/client.ts';
+import { HsmHosts } from '../../src/hsm-host/hosts.ts';
+import { type HsmStatus, toFront, toHost } from '../../src/hsm-host/messages.ts';
+import { Ledger } from '../../src/platform/api/ledger.ts';
+import type { Journal } from '../../src/platform/audit/contract.ts';
+import { createEncoder } from '../../src/platform/audit/event.ts';
+import { ownerAuthorizer } from '../../src/platform/auth/authorizer.ts';
+import { Leadership } from '../../src/platform/database/leader.ts';
+import { RowSpace } from '../../src/platform/database/row-space.ts';
+import { openRows } from '../../src/platform/database/rows.ts';
+import { jobTable } from '../../src/platform/jobs/job-record.ts';
+import { makePair } from '../../src/platform/processes/socket-pair.ts';
+import { serviceEvents } from '../../src/platform/service/events.ts';
+import { expireBackups } from '../../src/services/cloudhsm/cluster/backup-jobs.ts';
+import { recordExports, recordLastExports } from '../../src/services/cloudhsm/cluster/exports.ts';
+import { progressOf } from '../../src/services/cloudhsm/cluster/progress.ts';
+import { clusterRowId } from '../../src/services/cloudhsm/cluster.ts';
+import { bindCloudHsm } from '../../src/services/cloudhsm/start.ts';
+import { exportedKeysOf } from '../../src/services/kms/export-receipts.ts';
+import { type Handlers, routesOf } from '../../src/wire/link.ts';
+import { HmacAuthenticator } from '../database/hmac-authenticator.ts';
+import { temporaryStore } from '../database/temporary.ts';
+import { waitFor } from '../support/cloudhsm.ts';
+import { PLACE } from '../support/cloudhsm-parts.ts';
+import { makeCustomerCa } from '../support/customer-ca.ts';
+import { overwriteRow } from '../support/rows.ts';
+
+const [clusterId, hsmId, SECOND] = ['cluster-aaaaaaaaaaa', 'hsm-aaaaaaaaaaa', 'hsm-bbbbbbbbbbb'];
+const MACHINE = 'machine_own';
+const LONG = 'a'.repeat(100_000);
+const LOCKED = { state: hsmStates.indexOf('locked') };
+const UNATTENDED = { mode: modes.indexOf('unattended') };
+const [ca, clusterKey, hsmKey] = [makeCustomerCa(), newKey(), newKey()];
+const clusterCertificate = ca.sign(signingRequest(clusterKey, clusterId));
+const certificate = hsmCertificate(hsmKey, { clusterId, hsmId }, 'active', clusterKey, clusterCertificate);
+const initialization = { clusterCertificate, trustAnchor: ca.certificate };
+const ACTIVE: HsmStatus = {
+  ...initialization,
+  hsmId,
+  running: true,
+  activated: true,
+  state: hsmStates.indexOf('active'),
+  mode: modes.indexOf('attended'),
+  problem: '',
+  reason: '',
+  csr: '',
+  certificate: '',
+  deviceProblem: '',
+  identity: Buffer.alloc(0),
+  changes: 0,
+  saved: 0,
+  users: 0,
+  keys: 0,
+  exports: 0,
+  fileBytes: 0,
+  members: [],
+  online: [],
+  unreached: [],
+};
+
+const hex = (size: number): string => randomBytes(size).toString('hex');
+const unwrappedKey = () => ({ handle: hex(8), lineage: hex(16), created: 1, origin: 1 });
+const statementOf = (change = {}): string =>
+  JSON.stringify({
+    ...unwrappedKey(),
+    type: 'export',
+    clusterId,
+    hsmId,
+    origin: 'generated',
+    time: 1,
+    wrapped: hex(32),
+    ...change,
+  });
+function signed(statement = statementOf()) {
+  const signature = signWith(hsmKey)(Buffer.from(RECEIPT_PREFIX + statement));
+  return {
+    id: `${hex(8)}/${hex(32)}`,
+    receipt: encodeReceipt({ statement, certificate, clusterCertificate, signature }),
+  };
+}
+const never = () => new Promise<never>(() => undefined);
+
+type Answers = Partial<Handlers<typeof toHost>>;
+const listing = (
+  exports: readonly ReturnType<typeof signed>[],
+  keys: readonly ReturnType<typeof unwrappedKey>[] = [],
+): Answers => ({
+  exports: ({ after }) => ({ exports: after === '' ? exports : [] }),
+  unwrapped: ({ after }) => ({ keys: after === '' ? keys : [] }),
+});
+
+/** Stops the clock of `performance.now()`. Returns a function that advances it. */
+function stopTime(t: TestContext): (ms: number) => void {
+  let now = performance.now();
+  t.mock.method(performance, 'now', () => now);
+  return (ms) => {
+    now += ms;
+  };
+}
+
+/** Starts the service with an active cluster on a machine that gives these answers. */
+async function start(t: TestContext, answers: Answers = {}, hsmIds = [hsmId], machine = MACHINE) {
+  const { store, destroy } = await temporaryStore();
+  const rows = await openRows(store, new HmacAuthenticator());
+  const disk = { bytes: 2 ** 30, files: 1000, total: 2 ** 30 };
+  const space = new RowSpace({ free: () => ({ ...disk }), reusable: async () => 0 });
+  const ledger = new Ledger({ store, rows, space, hasContentOnDisk: true, ownerOf: () => undefined });
+  const [append, warn] = [t.mock.fn(), t.mock.fn()];
+  const common = { rows, ledger, clock: Date, journal: { append } as unknown as Journal };
+  const client = new HostClient({
+    requestPair: () => undefined,
+    machine: 'own',
+    added: { id: machine, port: 1 },
+  });
+  const { cloudHsm: parts, reconciler } = bindCloudHsm({
+    ...common,
+    events: serviceEvents('cloudhsm.amazonaws.com', { ...common, encodeEvent: createEncoder('test') }),
+    host: new HsmHosts([client]),
+    authorizer: ownerAuthorizer,
+    settings: { hsmNetwork: '127.97', hsmPort: 2223, regions: [] },
+    log: { warn, error: warn },
+  });
+  await overwriteRow(rows, 'hsm-cluster', clusterRowId(PLACE, clusterId), {
+    ...PLACE,
+    id: clusterId,
+    family: clusterId,
+    state: 'ACTIVE',
+    start: 'attended',
+    tags: [],
+    retentionDays: 7,
+    elsewhere: machine,
+    machineNames: ['own'],
+    initialization,
+    hsms: hsmIds.map((id) => ({ id, state: 'ACTIVE', beginning: 'first', address: `${machine}:2224` })),
+  });
+  const done = () => ({});
+  const usual = {
+    identify: () => ({ machine: 'm' }),
+    claim: done,
+    run: done,
+    report: done,
+    exportsRecorded: done,
+  };
+  const routes = routesOf(toHost, { ...usual, ...listing([]), ...answers } as Handlers<typeof toHost>);
+  const [near, far] = await makePair();
+  const link = new HsmLink(far, toFront, { routes, pauseWhenBlocked: false });
+  client.attach(near);
+  t.after(async () => {
+    link.close();
+    await reconciler.stop();
+    await destroy();
+  });
+  await waitFor('the machine', async () => client.machineId);
+  const report = (change: Partial<HsmStatus> = {}) => link.call('status', { ...ACTIVE, ...change });
+  for (const id of hsmIds) {
+    parts.host.follow(id, { ...PLACE, machine });
+    await report({ hsmId: id });
+  }
+  const stored = async () => (await parts.clusters.get(PLACE, clusterId)) ?? assert.fail('no cluster');
+  return {
+    parts,
+    reconciler,
+    disk,
+    report,
+    stored,
+    warn,
+    commits: () => append.mock.callCount(),
+    lead: () => Leadership.sole().whileLeading((term) => reconciler.lead(term)),
+    record: async (deadline?: number) => recordExports((await stored()).value, parts, deadline),
+    recorded: async () => (await exportedKeysOf(rows, PLACE.account)).length,
+    putBackup: (id: string, state: string, account: string = PLACE.account) =>
+      overwriteRow(rows, 'hsm-backup', `${account}/${PLACE.region}/${id}`, {
+        ...PLACE,
+        account,
+        id,
+        clusterId,
+        state,
+        created: 0,
+        elsewhere: machine,
+        machines: [machine],
+      }),
+  };
+}
+
+for (const [what, answers] of Object.entries({
+  'a long handle': listing([], [{ ...unwrappedKey(), handle: LONG }]),
+  'a malformed lineage': listing([], [{ ...unwrappedKey(), lineage: 'a/b' }]),
+  'an impossible time': listing([], [{ ...unwrappedKey(), created: Number.MAX_SAFE_INTEGER }]),
+  'too many keys': listing([], Array.from({ length: 501 }, unwrappedKey)),
+  'too many receipts': listing(Array(101).fill(signed())),
+  'a long id': listing([{ ...signed(), id: LONG }]),
+}))
+  test(`a page with ${what} is not recorded, and counts as incomplete`, async (t) => {
+    const { record, commits } = await start(t, answers);
+    assert.deepEqual([await record(), commits()], [false, 0]);
+  });
+
+test('a malformed statement is not recorded, even if the HSM has signed it', async (t) => {
+  const page = [signed()];
+  const { record, commits } = await start(t, listing(page));
+  const fields = ['handle', 'lineage', 'wrapped', 'wrappingKey', 'origin', 'time'];
+  for (const statement of [
+    '{',
+    'null',
+    statementOf({ handle: [hex(8)] }),
+    ...fields.map((name) => statementOf({ [name]: LONG })),
+  ]) {
+    page[0] = signed(statement);
+    assert.deepEqual([await record(), commits()], [false, 0]);
+  }
+});
+
+for (const name of ['csr', 'clusterCertificate', 'trustAnchor', 'certificate'])
+  test(`a status with a long ${name} closes the connection`, async (t) => {
+    await assert.rejects((await start(t)).report({ [name]: LONG }), { code: 'unavailable' });
+  });
+
+test("a backup's hash has the size of a hash", async (t) => {
+  const { parts, lead } = await start(t, {
+    backup: () => ({ size: 1, sha256: Buffer.from(LONG), keys: 0, hostOpens: false }),
+  });
+  lead();
+  await assert.rejects(parts.host.call('backup', { hsmId, backupId: 'backup-aaaaaaaaaaa' }), {
+    code: 'unavailable',
+  });
+});
+
+test('copies of a key in one page are recorded once', async (t) => {
+  const [receipt, key] = [signed(), unwrappedKey()];
+  const { record, recorded } = await start(t, listing([receipt, receipt], [key, { ...key, handle: hex(8) }]));
+  assert.deepEqual([await record(), await recorded()], [true, 2]);
+});
+
+for (const [what, answers] of Object.entries({
+  receipts: listing([signed()]),
+  keys: listing([], [unwrappedKey()]),
+}))
+  test(`${what} stay out of the disk's reserve, and are incomplete until there is space`, async (t) => {
+    const exportsRecorded = t.mock.fn(() => ({}));
+    const { record, recorded, disk } = await start(t, { ...answers, exportsRecorded });
+    disk.bytes = 0;
+    assert.deepEqual([await record(), await recorded(), exportsRecorded.mock.callCount()], [false, 0, 0]);
+    disk.bytes = disk.total;
+    await waitFor('the record', record);
+    assert.equal(await recorded(), 1);
+  });
+
+test('another HSM does not make up for the refused exports of an erased one', async (t) => {
+  const exports: Answers['exports'] = (asked) => ({
+    exports: asked.hsmId === hsmId && asked.after === '' ? [signed()] : [],
+  });
+  const { record, report, disk } = await start(t, { exports }, [hsmId, SECOND]);
+  await report({ state: hsmStates.indexOf('zeroized') });
+  disk.bytes = 0;
+  assert.equal(await record(), false);
+});
+
+test("neither the reserve nor the deadline applies to the operator's machine", async (t) => {
+  const { record, recorded, disk } = await start(t, listing([signed()]), [hsmId], 'operators');
+  disk.bytes = 0;
+  assert.deepEqual([await record(0), await recorded()], [true, 1]);
+});
+
+test('a list of more pages than an HSM can have is incomplete', async (t) => {
+  const keys = [unwrappedKey()];
+  let pages = 0;
+  const { record } = await start(t, { unwrapped: () => ({ keys: ++pages > 10_001 ? [] : keys }) });
+  assert.deepEqual([await record(), pages], [false, 10_000]);
+});
+
+test('a slow list does not hold the deletion of an HSM, but is read to its end in the background', async (t) => {
+  const advance = stopTime(t);
+  const all = Array.from({ length: 30 }, () => signed());
+  const { parts, stored, recorded, lead, report } = await start(t, {
+    exports({ after }) {
+      advance(7000);
+      return { exports: all.slice(all.findIndex(({ id }) => id === after) + 1).slice(0, 1) };
+    },
+  });
+  await recordLastExports(await stored(), hsmId, parts);
+  assert.deepEqual([(await stored()).value.unheard, await recorded()], [true, 18]);
+  lead();
+  await report({ exports: all.length });
+  await waitFor('all exports', async () => (await recorded()) === all.length);
+});
+
+test('a question that the machine does not answer fails after 15 seconds', async (t) => {
+  const advance = stopTime(t);
+  const { parts } = await start(t, { describe: never });
+  let code: string | undefined;
+  parts.host.call('describe', { hsmId }).catch((error: HsmError) => {
+    ({ code } = error);
+  });
+  advance(15_001);
+  assert.equal(await waitFor('the failure', async () => code), 'unavailable');
+});
+
+test('the server stops without an answer of the machine', async (t) => {
+  stopTime(t);
+  const [run, stopped] = [t.mock.fn(never), t.mock.fn()];
+  const { lead, reconciler } = await start(t, { run });
+  lead();
+  await waitFor('the request', async () => run.mock.callCount() > 0);
+  void reconciler.stop().then(stopped);
+  await waitFor('the stop', async () => stopped.mock.callCount() > 0);
+});
+
+test('the slow expiry of backups continues in a new job', async (t) => {
+  const advance = stopTime(t);
+  const { parts, putBackup } = await start(t);
+  const { mock } = t.mock.method(parts.host, 'callAt', async () => advance(100_000));
+  for (const letter of 'abc') await putBackup(`backup-${letter.repeat(11)}`, 'READY');
+  await expireBackups({ ...PLACE, clusterId }, Date.now(), parts);
+  assert.deepEqual([mock.callCount(), await parts.rows.count(jobTable, 'hsm-expire-backups/')], [1, 1]);
+});
+
+test("the erasure of an account's deleted backups does not wait for that of another", async (t) => {
+  stopTime(t);
+  const removeBackup = t.mock.fn(never);
+  const { lead, putBackup } = await start(t, { removeBackup });
+  await putBackup('backup-aaaaaaaaaaa', 'DELETED');
+  await putBackup('backup-bbbbbbbbbbb', 'DELETED', '999999999999');
+  lead();
+  await waitFor('both requests', async () => removeBackup.mock.callCount() === 2);
+});
+
+test('a cluster is unattended until all of its active HSMs are attended', async (t) => {
+  const { parts, report, stored } = await start(t, {}, [hsmId, SECOND]);
+  for (const mode of ['unattended', 'attended'] as const) {
+    await report({ hsmId: SECOND, mode: modes.indexOf(mode) });
+    await parts.rows.commit(progressOf(await stored(), parts)?.change ?? assert.fail('no update'));
+    assert.deepEqual([(await stored()).value.start, progressOf(await stored(), parts)], [mode, undefined]);
+  }
+});
+
+test('updates of the row are rationed, except those that make the cluster less safe', async (t) => {
+  const advance = stopTime(t);
+  const { lead, report, stored, commits } = await start(t, {}, [hsmId, SECOND]);
+  const isLocked = async () => typeof (await stored()).value.hsms[0]?.lockedSince === 'number';
+  lead();
+  for (let flips = 0; flips < 200; flips += 1) {
+    await report(flips % 2 === 0 ? LOCKED : {});
+    while (commits() === flips) await turn();
+  }
+  // Without the ration, the first HSM's update would come first.
+  await report(LOCKED);
+  await report({ hsmId: SECOND, ...UNATTENDED });
+  await waitFor('the mode', async () => (await stored()).value.start === 'unattended');
+  assert.equal(await isLocked(), false);
+  advance(150_000);
+  await report(LOCKED);
+  await waitFor('the lock', isLocked);
+  await report();
+  await waitFor('the unlock', async () => !(await isLocked()));
+});
+
+test("the machine's errors do not fill the log", async (t) => {
+  stopTime(t);
+  const run = t.mock.fn(() => Promise.reject(new HsmError('refused', LONG)));
+  const { lead, report, warn } = await start(t, { run });
+  lead();
+  while (run.mock.callCount() < 210) await report();
+  assert.equal(warn.mock.callCount(), 200);
+  assert.equal(warn.mock.calls[0]?.arguments[1].error.message.length, 4096);
+});
