@@ -5,20 +5,13 @@
  */
 
 import { MAX_KEY_REPLACEMENTS, MAX_PEM_LENGTH } from '../hsm/protocol/chain.ts';
-import {
-  auditHead,
-  EXPORTS_PAGE,
-  exportList,
-  UNWRAPPED_PAGE,
-  unwrappedList,
-} from '../hsm/protocol/host-messages.ts';
-import { HANDLE, isTime, LINEAGE } from '../hsm/protocol/values.ts';
+import { auditHead, exportList, unwrappedList } from '../hsm/protocol/host-messages.ts';
 import { isNetwork } from '../platform/api/http/trusted-proxies.ts';
 import {
   bytes,
+  checked,
   type Field,
   type FieldType,
-  FrameError,
   flag,
   list,
   optional,
@@ -29,16 +22,6 @@ import {
   u64,
 } from '../wire/codec.ts';
 import { define, empty } from '../wire/link.ts';
-
-/** Defines a field whose decoding refuses invalid values, which closes the connection. */
-const checked = <T>(field: Field<T>, what: string, isValid: (value: T) => boolean): Field<T> => ({
-  write: field.write,
-  read(reader) {
-    const value = field.read(reader);
-    if (!isValid(value)) throw new FrameError(`no ${what}`);
-    return value;
-  },
-});
 
 /**
  * The host uses ids as names of files and folders, so it verifies them: the server may be on another machine, and
@@ -59,21 +42,6 @@ const network = checked(text, 'network', isNetwork);
 /** The limit leaves room for other line breaks than those that the tenant sent. */
 const pem = (count = 1) => checked(text, 'PEM', ({ length }) => length <= count * 2 * MAX_PEM_LENGTH);
 const sha256 = checked(bytes, 'SHA-256', ({ length }) => length === 32);
-const exportsPage = checked(
-  exportList,
-  'page of exports',
-  ({ exports }) =>
-    exports.length <= EXPORTS_PAGE && exports.every((each) => /^[0-9a-f]{16}\/[0-9a-f]{64}$/.test(each.id)),
-);
-const unwrappedPage = checked(
-  unwrappedList,
-  'page of keys',
-  ({ keys }) =>
-    keys.length <= UNWRAPPED_PAGE &&
-    keys.every(
-      ({ handle, lineage, created }) => HANDLE.test(handle) && LINEAGE.test(lineage) && isTime(created),
-    ),
-);
 
 const hsm = { hsmId: id('hsm') } as const;
 const backup = { backupId: id('backup') } as const;
@@ -172,8 +140,8 @@ export const toHost = {
   /** Succeeds if the backup was removed before. */
   removeBackup: define(6, struct(backup), empty),
   /** Forwarded to the HSM (hsm/protocol/host-messages.ts). */
-  exports: define(7, struct({ ...hsm, after: text }), exportsPage),
-  unwrapped: define(8, struct({ ...hsm, after: text }), unwrappedPage),
+  exports: define(7, struct({ ...hsm, after: text }), exportList),
+  unwrapped: define(8, struct({ ...hsm, after: text }), unwrappedList),
   exportsRecorded: define(14, struct({ ...hsm, ids: list(text) }), empty),
   /** Returns the machine id from the host's data folder; empty if the host runs on the server's machine. */
   identify: define(9, empty, struct({ machine: text })),

@@ -161,6 +161,16 @@ export const flag: Field<boolean> = {
   },
 };
 
+/** Defines a field whose decoding refuses invalid values. */
+export const checked = <T>(field: Field<T>, what: string, isValid: (value: T) => boolean): Field<T> => ({
+  ...field,
+  read(reader) {
+    const value = field.read(reader);
+    if (!isValid(value)) throw new FrameError(`no ${what}`);
+    return value;
+  },
+});
+
 /** Defines a field that is encoded as a presence flag, followed by the value if there is one. */
 export const optional = <T>(field: Field<T>): OptionalField<T> => ({
   optional: true,
@@ -204,8 +214,8 @@ export function struct<const F extends Fields>(fields: F): Field<StructOf<F>> {
 
 const LIST_MAX = 100_000;
 
-/** Defines a field that is encoded as a u32 count and the items. Decoding refuses more than 100,000 items. */
-export function list<T>(item: Field<T>): Field<readonly T[]> {
+/** Defines a field that is encoded as a u32 count and the items. Decoding refuses more than `max` items. */
+export function list<T>(item: Field<T>, max = LIST_MAX): Field<readonly T[]> {
   const { erase } = item;
   return {
     ...(erase !== undefined && { erase: (value: readonly T[]) => value.forEach(erase) }),
@@ -215,7 +225,7 @@ export function list<T>(item: Field<T>): Field<readonly T[]> {
     },
     read(reader) {
       const count = reader.u32();
-      if (count > LIST_MAX) throw new FrameError('a list is too long');
+      if (count > max) throw new FrameError('a list is too long');
       const out: T[] = [];
       for (let i = 0; i < count; i += 1) out.push(item.read(reader));
       return out;

@@ -2,8 +2,9 @@
  * The messages between host and HSM over their link (link.ts). The operator controls the host, so no message contains
  * a key in clear; the key of a backup is wrapped like the storage key.
  */
-import { bytes, flag, list, optional, struct, text, u8, u32, u64 } from '../../wire/codec.ts';
+import { bytes, checked, flag, list, optional, struct, text, u8, u32, u64 } from '../../wire/codec.ts';
 import { define, empty } from '../../wire/link.ts';
+import { HANDLE, isTime, LINEAGE } from './values.ts';
 
 /** A position in the log: the number of records, and the tag of the last one. */
 const position = { records: u64, tag: bytes } as const;
@@ -21,10 +22,15 @@ export const auditHead = struct({ sequence: u64, hash: text });
 export const EXPORTS_PAGE = 100;
 export const UNWRAPPED_PAGE = 500;
 
-export const exportList = struct({ exports: list(struct({ id: text, receipt: bytes })) });
+// The server stores these lists, and a tenant's machine may be hostile.
+const exportId = checked(text, 'id of an export', (value) => /^[0-9a-f]{16}\/[0-9a-f]{64}$/.test(value));
+const handle = checked(text, 'handle', (value) => HANDLE.test(value));
+const lineage = checked(text, 'lineage', (value) => LINEAGE.test(value));
+
+export const exportList = struct({ exports: list(struct({ id: exportId, receipt: bytes }), EXPORTS_PAGE) });
 /** `created`: milliseconds since 1970. `origin` indexes keyOrigins. */
 export const unwrappedList = struct({
-  keys: list(struct({ handle: text, lineage: text, created: u64, origin: u8 })),
+  keys: list(struct({ handle, lineage, created: checked(u64, 'time', isTime), origin: u8 }), UNWRAPPED_PAGE),
 });
 
 /** Requests of the host. */

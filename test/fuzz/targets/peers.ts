@@ -87,7 +87,15 @@ interface Codec {
 }
 
 /** Each text field of a message accepts one of these. */
-const TEXTS = ['hsm-aaaaaaaaaaa', 'cluster-aaaaaaaaaaa', 'backup-aaaaaaaaaaa', '10.0.0.0/8'];
+const TEXTS = [
+  'hsm-aaaaaaaaaaa',
+  'cluster-aaaaaaaaaaa',
+  'backup-aaaaaaaaaaa',
+  '10.0.0.0/8',
+  'a'.repeat(16),
+  'a'.repeat(32),
+  `${'a'.repeat(16)}/${'a'.repeat(64)}`,
+];
 
 /**
  * Returns a valid encoding, by recording what the codec asks for. Each number is 1, so each list has an item and no
@@ -105,7 +113,7 @@ function sampleOf(codec: Codec, tries: Readonly<Record<number, number>> = {}): B
       u8: () => give(1, be(1, 1)),
       u32: () => give(1, be(4, 1)),
       u64: () => give(1, be(8, 1)),
-      bytes: (): Buffer => Buffer.from(giveText('bytes')),
+      bytes: (): Buffer => Buffer.from(giveText('b'.repeat(32))),
       text: () => giveText(TEXTS[tries[parts.length] ?? 0]),
     } as Reader);
     return Buffer.concat(parts);
