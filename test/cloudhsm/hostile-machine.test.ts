@@ -15,6 +15,7 @@ import { Ledger } from '../../src/platform/api/ledger.ts';
 import type { Journal } from '../../src/platform/audit/contract.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
 import { ownerAuthorizer } from '../../src/platform/auth/authorizer.ts';
+import { StoreError } from '../../src/platform/database/contract.ts';
 import { Leadership } from '../../src/platform/database/leader.ts';
 import { RowSpace } from '../../src/platform/database/row-space.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
@@ -22,11 +23,15 @@ import { jobTable } from '../../src/platform/jobs/job-record.ts';
 import { makePair } from '../../src/platform/processes/socket-pair.ts';
 import { serviceEvents } from '../../src/platform/service/events.ts';
 import { expireBackups } from '../../src/services/cloudhsm/cluster/backup-jobs.ts';
-import { recordExports, recordLastExports } from '../../src/services/cloudhsm/cluster/exports.ts';
+import {
+  recordExports,
+  recordExportsForReport,
+  recordLastExports,
+} from '../../src/services/cloudhsm/cluster/exports.ts';
 import { progressOf } from '../../src/services/cloudhsm/cluster/progress.ts';
 import { clusterRowId } from '../../src/services/cloudhsm/cluster.ts';
 import { bindCloudHsm } from '../../src/services/cloudhsm/start.ts';
-import { exportedKeysOf } from '../../src/services/kms/export-receipts.ts';
+import { exportedKeysOf, findExport } from '../../src/services/kms/export-receipts.ts';
 import { type Handlers, routesOf } from '../../src/wire/link.ts';
 import { HmacAuthenticator } from '../database/hmac-authenticator.ts';
 import { temporaryStore } from '../database/temporary.ts';
@@ -42,7 +47,9 @@ const LOCKED = { state: hsmStates.indexOf('locked') };
 const UNATTENDED = { mode: modes.indexOf('unattended') };
 const [ca, clusterKey, hsmKey] = [makeCustomerCa(), newKey(), newKey()];
 const clusterCertificate = ca.sign(signingRequest(clusterKey, clusterId));
-const certificate = hsmCertificate(hsmKey, { clusterId, hsmId }, 'active', clusterKey, clusterCertificate);
+const certificateIn = (id: string) =>
+  hsmCertificate(hsmKey, { clusterId: id, hsmId }, 'active', clusterKey, clusterCertificate);
+const ownCertificate = certificateIn(clusterId);
 const initialization = { clusterCertificate, trustAnchor: ca.certificate };
 const ACTIVE: HsmStatus = {
   ...initialization,
@@ -81,7 +88,7 @@ const statementOf = (change = {}): string =>
     wrapped: hex(32),
     ...change,
   });
-function signed(statement = statementOf()) {
+function signed(statement = statementOf(), certificate = ownCertificate) {
   const signature = signWith(hsmKey)(Buffer.from(RECEIPT_PREFIX + statement));
   return {
     id: `${hex(8)}/${hex(32)}`,
@@ -259,10 +266,12 @@ test('another HSM does not make up for the refused exports of an erased one', as
   const exports: Answers['exports'] = (asked) => ({
     exports: asked.hsmId === hsmId && asked.after === '' ? [signed()] : [],
   });
-  const { record, report, disk } = await start(t, { exports }, [hsmId, SECOND]);
+  const { parts, stored, record, report, disk } = await start(t, { exports }, [hsmId, SECOND]);
   await report({ state: hsmStates.indexOf('zeroized') });
   disk.bytes = 0;
-  assert.equal(await record(), false);
+  assert.deepEqual([await record(), (await stored()).value.wasCutShort], [false, true]);
+  await recordLastExports(await stored(), hsmId, parts);
+  assert.equal((await stored()).value.unheard, true);
 });
 
 test("neither the reserve nor the deadline applies to the operator's machine", async (t) => {
@@ -373,3 +382,59 @@ test("the machine's errors do not fill the log", async (t) => {
   assert.equal(warn.mock.callCount(), 200);
   assert.equal(warn.mock.calls[0]?.arguments[1].error.message.length, 4096);
 });
+
+test("a receipt counts only for a cluster of the same family, and as its account's claim", async (t) => {
+  const [id, wrapped] = ['cluster-bbbbbbbbbbb', hex(32)];
+  const { parts, record } = await start(
+    t,
+    listing([signed(statementOf({ clusterId: id, wrapped }), certificateIn(id))]),
+  );
+  const recordWith = async (family: string) => {
+    await overwriteRow(parts.rows, 'hsm-cluster', `999999999999/${PLACE.region}/${id}`, {
+      id,
+      family,
+      hsms: [],
+    });
+    return [await record(), (await findExport(parts.rows, wrapped))?.claimedBy];
+  };
+  assert.deepEqual(await recordWith(id), [false, undefined]);
+  assert.deepEqual(await recordWith(clusterId), [true, PLACE.account]);
+});
+
+test('a report reads an endless list for 20 seconds', async (t) => {
+  const advance = stopTime(t);
+  const { parts, stored, recorded } = await start(t, {
+    exports() {
+      advance(7000);
+      return { exports: [signed()] };
+    },
+  });
+  assert.equal(await recordExportsForReport((await stored()).value, parts), false);
+  assert.deepEqual([await recorded(), (await stored()).value.wasCutShort], [3, true]);
+});
+
+test('a report retries after a conflict, and endless conflicts do not fail it', async (t) => {
+  stopTime(t);
+  const { parts, stored } = await start(t);
+  const conflict = () => Promise.reject(new StoreError('conflict', 'a row has changed'));
+  const read = async () => [
+    await recordExportsForReport((await stored()).value, parts),
+    (await stored()).value.wasCutShort,
+  ];
+  t.mock.method(parts.host, 'call', conflict, { times: 1 });
+  assert.deepEqual(await read(), [true, undefined]);
+  t.mock.method(parts.host, 'call', conflict);
+  assert.deepEqual(await read(), [false, true]);
+});
+
+for (const [what, answers] of Object.entries({
+  'refuses to run an HSM': { run: () => Promise.reject(new HsmError('refused', 'no')) },
+  'withholds its exports': { exports: never },
+}))
+  test(`the files of HSMs are charged while a machine ${what}`, async (t) => {
+    stopTime(t);
+    const { lead, report, stored } = await start(t, answers, [hsmId], 'operators');
+    await report({ exports: 1, fileBytes: 2 ** 20, audit: { sequence: 1, hash: hex(32) } });
+    lead();
+    await waitFor('the charge', async () => (await stored()).value.hsms[0]?.logBytes === 2 ** 20);
+  });

@@ -153,7 +153,8 @@ test('a restored cluster has unknown exports if the source HSMs were removed bef
   const stored = (await kms.rows.get(clusterTable, clusterRowId(place, cluster.id))) ?? assert.fail();
   const host = { state: () => 'locked', status: () => ({}) };
   const events = { commit: (change: RowsChange) => kms.rows.commit(change) };
-  await recordLastExports(stored, 'hsm-1', { host, events } as unknown as CloudHsm);
+  const clusters = { get: async () => stored };
+  await recordLastExports(stored, 'hsm-1', { host, events, clusters } as unknown as CloudHsm);
   assert.deepEqual(await unheard(), [true]);
 });
 
@@ -194,4 +195,28 @@ test('a device keeps a key after its cluster is deleted, and no backup has it on
   assert.deepEqual(await facts(), [false, 0, undefined]);
   await put('hsm-backup', backupRowId(place, 'backup-d'), { ...newBackup(gone, 'backup-d', 2), content });
   assert.deepEqual(await facts(3), [true, 0, 3]);
+});
+
+async function hasUnknownExports(change: object, isComplete: boolean) {
+  const id = 'cluster-limited';
+  await put('hsm-cluster', clusterRowId(place, id), {
+    ...cluster,
+    id,
+    family: id,
+    hsms: [{ id: 'hsm-9' }],
+    ...change,
+  });
+  const clusters = clustersNow({ recordExports: async () => isComplete });
+  const found = await clusters.clustersWithMaterial({ ...material, clusterId: id, storeId: undefined });
+  return found?.[0]?.mayHaveUnknownExports;
+}
+
+test('after a limit has ended a reading, exports are unknown unless they can be read in full', async () => {
+  assert.equal(await hasUnknownExports({}, false), false);
+  assert.equal(await hasUnknownExports({ wasCutShort: true }, false), true);
+  assert.equal(await hasUnknownExports({ wasCutShort: true }, true), false);
+});
+
+test('exports stay unknown when the cluster has neither HSMs nor backups', async () => {
+  assert.equal(await hasUnknownExports({ unheard: true, state: 'DELETED', hsms: [] }, true), true);
 });

@@ -91,6 +91,21 @@ test('keys of two accounts that imported the same key of an HSM are copies of ea
   assert.ok(facts?.some((fact) => fact.fact === 'material' && fact.material === twin.KeyMaterialId));
 });
 
+test("a tenant's machine cannot vouch for the import of another account", async () => {
+  const from = { clusterId: 'cluster-1', hsmId: 'hsm-1', handle: '2', time: 1, origin: 'generated' } as const;
+  for (const claimedBy of [ACCOUNT, OTHER_ACCOUNT]) {
+    const { emptyKey, request } = importingAs({ account: ACCOUNT });
+    const input = await request((await emptyKey()).Arn, randomBytes(32));
+    const wrappedHash = hash('sha256', input.EncryptedKeyMaterial);
+    await kms.rows.commit(
+      await recordExport(kms.rows, claimedBy, { ...from, lineage: claimedBy, wrappedHash, claimedBy }),
+    );
+    const { KeyId } = await kms.call('ImportKeyMaterial', input);
+    const { subjects } = await reporterOf(kms).about(KeyId);
+    assert.equal(JSON.stringify(subjects[0]?.lineage).includes('cluster-1'), claimedBy === ACCOUNT);
+  }
+});
+
 test('a restore loses the record of later reads', async () => {
   const [earlier, backups] = [await newKey(), [backupAt(kms.clock.time, { kind: 'unknown' })]];
   kms.clock.time += 1000;

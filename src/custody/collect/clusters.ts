@@ -71,7 +71,7 @@ export interface ClusterParts {
   readonly moreMachines?: readonly string[];
   /** Whether the HSM host with this machine id was reached at a local address. */
   readonly isOtherHere: (machine: string) => boolean;
-  /** services/cloudhsm/cluster/exports.ts, `recordExports`. */
+  /** services/cloudhsm/cluster/exports.ts, `recordExportsForReport`. */
   readonly recordExports: (cluster: ClusterRecord) => Promise<boolean>;
 }
 
@@ -120,10 +120,12 @@ export class Clusters implements HsmFacts {
       each.elsewhere === undefined ? [[machine.host]] : machinesOf(each).map(({ names }) => names),
     );
     const sharing = sharingOf(own, all, family, backups, material);
-    const claimed = await claimedMachines(
-      rows,
-      all.filter((each) => each.family === own.family),
-    );
+    const related = all.filter((each) => each.family === own.family);
+    const claimed = await claimedMachines(rows, related);
+    const mayHaveUnknownExports = await this.#mayHaveUnknownExports(related);
+    // An exported key outlasts the HSMs and their backups.
+    const mayBeOutside =
+      mayHaveUnknownExports && material.storeId === undefined && material.erased === undefined;
     return family
       .map((row): HsmCluster => {
         const cluster = this.#withActualMode(row);
@@ -157,14 +159,22 @@ export class Clusters implements HsmFacts {
               isErased && members.length === 0 ? material.erased : this.#closedSince(cluster, members, kept),
           },
           extractable: material.storeId === undefined,
-          mayHaveUnknownExports: all.some(({ family: name, unheard }) => name === own.family && unheard),
+          mayHaveUnknownExports,
           store: store?.clusterId === cluster.id ? storeFacts(store, cluster) : undefined,
         };
       })
       .filter(
-        ({ members, backups: kept, device, sharing: shares = [] }) =>
-          device !== undefined || members.length + kept.length + shares.length > 0,
+        ({ id, members, backups: kept, device, sharing: shares = [] }) =>
+          device !== undefined ||
+          members.length + kept.length + shares.length > 0 ||
+          (mayBeOutside && id === own.id),
       );
+  }
+
+  async #mayHaveUnknownExports(family: readonly ClusterRecord[]): Promise<boolean> {
+    for (const { id, unheard, wasCutShort } of family)
+      if (unheard || (wasCutShort && (await this.askExports(true)).get(id)?.includes(id))) return true;
+    return false;
   }
 
   askExports(again: boolean): Promise<UnreachableClusters> {

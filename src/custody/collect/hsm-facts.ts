@@ -93,7 +93,7 @@ export interface HsmCluster {
     | undefined;
   /** Whether a user can export the key by wrapping it. */
   readonly extractable: boolean;
-  /** Whether an HSM of the same cluster family was removed before it reported its exports. */
+  /** Whether an HSM of the same cluster family was removed before it reported its exports, or a limit kept them unrecorded. */
   readonly mayHaveUnknownExports?: boolean;
   /** Undefined when no custom key store uses the key through this cluster. */
   readonly store:

@@ -37,7 +37,7 @@ export interface ClusterWithMaterial {
   readonly material: MaterialHistory;
   readonly cluster: HsmCluster;
 }
-/** Whether the material is extractable, and was in an HSM that was removed before it reported its exports. */
+/** Whether the material is extractable, and was in an HSM whose exports may not all be on record. */
 export const mayHaveUnknownExports = (
   holdings: readonly ClusterWithMaterial[],
   { id }: MaterialHistory,

@@ -100,7 +100,8 @@ async function knownLineage(
     const { arrival } = record;
     if (arrival === undefined || arrival.from !== undefined) return record;
     const left = await findExport(rows, arrival.wrappedHash);
-    return left?.origin === 'generated' ? { ...record, arrival: { ...arrival, from: left } } : record;
+    const isProof = left?.origin === 'generated' && (left.claimedBy ?? name.account) === name.account;
+    return isProof ? { ...record, arrival: { ...arrival, from: left } } : record;
   };
   const all = [...(await lineageOf(rows, name))].map(
     async ([id, records]) => [id, await Promise.all(records.map(recognised))] as const,

@@ -41,7 +41,7 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
       ...(material.wasOutside ? [outsideOriginNote(material)] : []),
       ...(mayHaveUnknownExports(collected.holdings, material)
         ? [
-            `An HSM that had it was removed before it reported which keys had left it, or a restore lost that record: somebody unknown may have it. ${soleHolderHint(material)}`,
+            `An HSM that had it was removed before it reported which keys had left it, or that record is incomplete after a restore or at a storage or time limit: somebody unknown may have it. ${soleHolderHint(material)}`,
           ]
         : []),
       ...exportsOfMaterial(collected.hsmExports, material)

@@ -14,13 +14,12 @@ import { rowWarnings } from '../../log/operations/refused-rows.ts';
 import type { ServerTree } from '../../log/tree/tree.ts';
 import type { FreshRows } from '../../platform/audit/fresh-rows/fresh-rows.ts';
 import type { Audit } from '../../platform/audit/open-audit.ts';
-import { ignoreConflict, retryConflicts } from '../../platform/database/conflict.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { hasOverdueJob } from '../../platform/jobs/job-record.ts';
 import type { ServiceHost } from '../../platform/service/host.ts';
 import type { Domain } from '../../seal/domain-keys/domain.ts';
-import type { CloudHsm, ClusterRecord } from '../../services/cloudhsm/index.ts';
-import { cloudHsmService, recordExports } from '../../services/cloudhsm/index.ts';
+import type { CloudHsm } from '../../services/cloudhsm/index.ts';
+import { cloudHsmService, recordExportsForReport } from '../../services/cloudhsm/index.ts';
 import { volumeMachines } from '../../services/ec2/index.ts';
 import { DESTROY, ERASE, EXPIRE } from '../../services/kms/index.ts';
 import { lockholmService } from '../../services/lockholm/index.ts';
@@ -88,7 +87,7 @@ async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<Fron
     stateOf: (id) => cloudHsm.host.state(id),
     isUnattended: (id) => modes[cloudHsm.host.status(id)?.mode ?? 0] === 'unattended',
     refreshStatus: (hsmId) => refreshHsmStatus(hsmId, cloudHsm),
-    recordExports: (cluster) => recordedExports(cluster, cloudHsm),
+    recordExports: (cluster) => recordExportsForReport(cluster, cloudHsm),
   };
   const all: FrontSources['all'] = {
     rows,
@@ -129,18 +128,6 @@ async function refreshHsmStatus(hsmId: string, { host }: CloudHsm): Promise<void
   } catch (error) {
     if (!(error instanceof HsmError)) throw error;
   }
-}
-
-/** Every report reads the HSMs of all accounts. A tenant's machine that needs longer counts as not reached. */
-const READING_MS = 20_000;
-
-/** The reconciler may be recording the same exports, so retry after a conflict. */
-function recordedExports(cluster: ClusterRecord, cloudHsm: CloudHsm): Promise<boolean> {
-  const deadline = performance.now() + READING_MS;
-  // A tenant's machine can cause a conflict each time, which must not fail the reports of others.
-  return retryConflicts(() => recordExports(cluster, cloudHsm, deadline)).catch(
-    (error: unknown) => ignoreConflict(error) ?? false,
-  );
 }
 
 /**

@@ -118,6 +118,11 @@ export interface ClusterRecord extends AccountRegion {
   readonly meteredHours?: number;
   /** Some exports may never be known: the last HSM was removed before all were recorded, or a restore lost a record. */
   readonly unheard?: boolean;
+  /**
+   * A limit has ended a reading of its exports, so they count as unknown whenever they cannot be read in full. It stays
+   * set, because a tenant's machine could otherwise cause commits without end.
+   */
+  readonly wasCutShort?: boolean;
   /** When the next daily backup is due; set since the activation. */
   readonly nextBackup?: number;
 }

@@ -59,7 +59,7 @@ export const cloudHsmService = defineService({
 
 export { type BackupRecord, hsmBackupTable, remoteCopiesOf } from './backup.ts';
 export type { CloudHsm } from './cloudhsm.ts';
-export { recordExports } from './cluster/exports.ts';
+export { recordExportsForReport } from './cluster/exports.ts';
 export {
   ageInHours,
   type ClusterRecord,

@@ -60,6 +60,8 @@ export interface Export extends ExportedKey {
   readonly isInClear?: true;
   /** The key has only ever left under trusted keys. */
   readonly isTrustedWrap?: true;
+  /** Set if a machine of this account reported it. It can invent exports, so they prove nothing to other accounts. */
+  readonly claimedBy?: AccountId;
 }
 const exportTable = lineageTable.as<Export>();
 

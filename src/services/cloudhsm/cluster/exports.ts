@@ -7,6 +7,7 @@ import { HsmError } from '../../../hsm/protocol/errors.ts';
 import { type ExportStatement, readFamilyReceipt } from '../../../hsm/protocol/receipts.ts';
 import { HANDLE, type HsmState, isTime, keyOrigins, LINEAGE } from '../../../hsm/protocol/values.ts';
 import { QuotaError } from '../../../platform/api/limits.ts';
+import { ignoreConflict, retryConflicts } from '../../../platform/database/conflict.ts';
 import type { RowsChange } from '../../../platform/database/rows-contract.ts';
 import { type Export, findExport, recordExport, recordUnwrapped } from '../../kms/index.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
@@ -27,6 +28,8 @@ import { eventOf } from './progress.ts';
 const MAX_PAGES = 10_000;
 /** A job that removes an HSM occupies one of the few slots that all accounts share. */
 const LAST_READING_MS = 120_000;
+/** The operator's report reads the HSMs of all accounts, and other reports wait for it. */
+const REPORT_READING_MS = 20_000;
 
 /** One attempt to read the lists of one HSM. */
 interface Reading {
@@ -63,9 +66,36 @@ export async function recordExports(
   } catch (error) {
     // An HSM had more than was recorded, so the shorter list of another must not count as complete.
     if (!(error instanceof QuotaError)) throw error;
+    await mark(cluster, 'wasCutShort', parts);
     return false;
   }
 }
+
+/** Like `recordExports`, with a deadline. It retries after a conflict, because the reconciler may record the same exports. */
+export async function recordExportsForReport(cluster: ClusterRecord, parts: CloudHsm): Promise<boolean> {
+  const deadline = performance.now() + REPORT_READING_MS;
+  try {
+    return await retryConflicts(() => recordExports(cluster, parts, deadline));
+  } catch (error) {
+    // A tenant's machine can cause a conflict each time, which must not fail the reports of others.
+    ignoreConflict(error);
+    await mark(cluster, 'wasCutShort', parts);
+    return false;
+  }
+}
+
+/** Sets a permanent flag of the cluster, even at the account's limit. */
+const mark = (
+  cluster: ClusterRecord,
+  flag: 'unheard' | 'wasCutShort',
+  parts: CloudHsm,
+  hsmId?: string,
+): Promise<void> =>
+  retryConflicts(async () => {
+    const stored = await parts.clusters.get(cluster, cluster.id);
+    if (stored === undefined || stored.value[flag]) return;
+    await parts.events.commit(putCluster(stored, { [flag]: true }), eventOf(cluster, 'RecordExports', hsmId));
+  });
 
 async function tryRecordFrom(reading: Reading, parts: CloudHsm): Promise<boolean> {
   try {
@@ -118,11 +148,25 @@ async function recordReceipts(reading: Reading, after: string, parts: CloudHsm):
   for (const { id, receipt } of exports)
     if (receipt.length === 0) await checkRemoved(id, hsmId, cluster, parts);
   const verified = stored.map(({ receipt }) => read(receipt));
-  const changes = verified.map((each) => recordExport(parts.rows, cluster.account, each));
+  if (reading.isOnTenantMachine) await requireOwnFamily(verified, cluster, parts);
+  const claim = reading.isOnTenantMachine && { claimedBy: cluster.account };
+  const changes = verified.map((each) => recordExport(parts.rows, cluster.account, { ...each, ...claim }));
   await commitPage(reading, 'RecordExports', await Promise.all(changes), parts);
   const ids = stored.map(({ id }) => id);
   if (ids.length > 0) await acknowledge(hsmId, ids, parts);
   return exports.at(-1)?.id;
+}
+
+/** The key of a cluster can certify an HSM under the id of any other. Rejects with HsmError `untrusted`. */
+async function requireOwnFamily(
+  exports: readonly Export[],
+  { id, family }: ClusterRecord,
+  { clusters }: CloudHsm,
+): Promise<void> {
+  const others = new Set(exports.flatMap(({ clusterId }) => (clusterId === id ? [] : clusterId)));
+  if (others.size === 0) return;
+  for await (const { value } of clusters.everywhere()) if (value.family === family) others.delete(value.id);
+  if (others.size > 0) throw new HsmError('untrusted', 'the receipt names a cluster of another family');
 }
 
 /**
@@ -135,10 +179,8 @@ async function checkRemoved(
   cluster: ClusterRecord,
   parts: CloudHsm,
 ): Promise<void> {
-  if ((await findExport(parts.rows, id.slice(id.indexOf('/') + 1))) !== undefined) return;
-  const stored = await parts.clusters.get(cluster, cluster.id);
-  if (stored === undefined || stored.value.unheard) return;
-  await parts.events.commit(putCluster(stored, { unheard: true }), eventOf(cluster, 'RecordExports', hsmId));
+  if ((await findExport(parts.rows, id.slice(id.indexOf('/') + 1))) === undefined)
+    await mark(cluster, 'unheard', parts, hsmId);
 }
 
 /** Lets the HSM free the quota of these receipts. If it cannot do so now, the next reading acknowledges them again. */
@@ -223,13 +265,19 @@ export async function recordLastExports(
   const { value: cluster } = stored;
   const isComplete = await recordExports(cluster, parts, performance.now() + LAST_READING_MS);
   const others = cluster.hsms.filter(({ id }) => id !== removed);
-  const canReportLater = others.some(({ id }) => parts.host.state(id) !== 'zeroized');
+  // The others may lack the last exports of an erased HSM, which a limit may have kept from the record.
+  const mayLoseExports =
+    !isComplete &&
+    parts.host.state(removed) === 'zeroized' &&
+    (await parts.clusters.get(cluster, cluster.id))?.value.wasCutShort;
+  const canReportLater = !mayLoseExports && others.some(({ id }) => parts.host.state(id) !== 'zeroized');
   const isRecorded = cluster.hsms.some(({ id, heard }) => id === removed && heard);
   if (cluster.state !== 'ACTIVE' || cluster.unheard || canReportLater || isRecorded) return;
   if (!isComplete && parts.host.status(removed) === undefined)
     throw new HsmError('unavailable', `the host has not reported the status of ${removed} yet`);
+  if (!isComplete) return mark(cluster, 'unheard', parts, removed);
   await parts.events.commit(
-    isComplete ? putHsm(stored, removed, { heard: true }) : putCluster(stored, { unheard: true }),
+    putHsm(stored, removed, { heard: true }),
     eventOf(cluster, 'RecordExports', removed),
   );
 }

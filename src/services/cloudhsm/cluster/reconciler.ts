@@ -11,7 +11,7 @@ import { isConflict } from '../../../platform/database/conflict.ts';
 import type { Term } from '../../../platform/database/leader.ts';
 import { remoteCopiesOf } from '../backup.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
-import { type ClusterRecord, clusterTable, locationOf, type StoredCluster } from '../cluster.ts';
+import { clusterTable, locationOf, type StoredCluster } from '../cluster.ts';
 import { isTenantMachine } from '../machines/machine.ts';
 import { machineProblem } from '../rules/machine.ts';
 import { AuditHeads } from './audit-heads.ts';
@@ -31,6 +31,8 @@ const RATION = { burst: 200, perSecond: 1 / 60 };
 /** These begin the names of tasks about many clusters, and an account may follow. The others are named by the id of their cluster's row. */
 const ALL_CLUSTERS = 'all clusters';
 const LEFT_BACKUPS = 'left backups';
+/** The id of a cluster's row follows. It is a task of its own, because a tenant's machine can make it last for hours. */
+const EXPORTS = 'exports of ';
 
 /**
  * Runs idempotent passes over clusters: one at a time for each cluster, so that a slow host delays only its own. A failed
@@ -143,6 +145,8 @@ export class Reconciler {
     if (task === LEFT_BACKUPS) return this.#term?.run(() => this.#findLeftBackups());
     if (task.startsWith(LEFT_BACKUPS))
       return this.#term?.run(() => eraseLeftBackups(this.#parts, task.slice(LEFT_BACKUPS.length)));
+    if (task.startsWith(EXPORTS))
+      return this.#term?.run(() => this.#recordNewExports(task.slice(EXPORTS.length)));
     if (!task.startsWith(ALL_CLUSTERS)) return this.#pass(task);
     for await (const { id, value } of this.#parts.clusters.everywhere(task.slice(ALL_CLUSTERS.length)))
       if (value.hsms.length > 0 || value.elsewhere !== undefined) this.reconcile(id);
@@ -159,7 +163,15 @@ export class Reconciler {
     const stored = await this.#parts.rows.get(clusterTable, id);
     if (stored === undefined) return;
     this.#observe(stored);
-    await this.#term?.run(() => this.#act(stored));
+    await this.#term?.run(async () => {
+      try {
+        await this.#act(stored);
+      } finally {
+        // One failing machine must not keep the HSMs on others from being read and charged.
+        this.#schedule(EXPORTS + id);
+        await this.#auditHeads.record(stored, this.#parts);
+      }
+    });
   }
 
   #observe(stored: StoredCluster): void {
@@ -189,8 +201,6 @@ export class Reconciler {
     const isUpdated = await this.#updateRow(stored);
     // The new row may require another step.
     if (isUpdated || (await eraseLostHsm(stored, this.#parts))) this.reconcile(stored.id);
-    await this.#recordNewExports(cluster);
-    await this.#auditHeads.record(stored, this.#parts);
   }
 
   /** Returns whether it has committed an update. One that has to wait follows a later report: hosts send one every ten seconds. */
@@ -240,7 +250,9 @@ export class Reconciler {
   }
 
   /** Records exports as soon as their number changes, because the HSM may be lost later. */
-  async #recordNewExports(cluster: ClusterRecord): Promise<void> {
+  async #recordNewExports(rowId: string): Promise<void> {
+    const cluster = (await this.#parts.rows.get(clusterTable, rowId))?.value;
+    if (cluster === undefined) return;
     const reported = Math.max(0, ...cluster.hsms.map(({ id }) => this.#parts.host.status(id)?.exports ?? 0));
     if (reported === (this.#exports.get(cluster.id) ?? 0)) return;
     if (await recordExports(cluster, this.#parts)) this.#exports.set(cluster.id, reported);
