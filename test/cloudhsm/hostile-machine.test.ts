@@ -1,203 +1,37 @@
 /** A tenant controls its own HSM machine, and must not be able to hurt other tenants with it. */
 import assert from 'node:assert/strict';
-import { randomBytes } from 'node:crypto';
-import { type TestContext, test } from 'node:test';
+import { test } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
-import { hsmCertificate, newKey, signingRequest, signWith } from '../../src/hsm/certificates.ts';
 import { HsmError } from '../../src/hsm/protocol/errors.ts';
-import { HsmLink } from '../../src/hsm/protocol/link.ts';
-import { encodeReceipt, RECEIPT_PREFIX } from '../../src/hsm/protocol/receipts.ts';
 import { hsmStates, modes } from '../../src/hsm/protocol/values.ts';
-import { HostClient } from '../../src/hsm-host/client.ts';
-import { HsmHosts } from '../../src/hsm-host/hosts.ts';
-import { type HsmStatus, toFront, toHost } from '../../src/hsm-host/messages.ts';
-import { Ledger } from '../../src/platform/api/ledger.ts';
-import type { Journal } from '../../src/platform/audit/contract.ts';
-import { createEncoder } from '../../src/platform/audit/event.ts';
-import { ownerAuthorizer } from '../../src/platform/auth/authorizer.ts';
 import { StoreError } from '../../src/platform/database/contract.ts';
-import { Leadership } from '../../src/platform/database/leader.ts';
-import { RowSpace } from '../../src/platform/database/row-space.ts';
-import { openRows } from '../../src/platform/database/rows.ts';
 import { jobTable } from '../../src/platform/jobs/job-record.ts';
-import { makePair } from '../../src/platform/processes/socket-pair.ts';
-import { serviceEvents } from '../../src/platform/service/events.ts';
 import { expireBackups } from '../../src/services/cloudhsm/cluster/backup-jobs.ts';
-import {
-  recordExports,
-  recordExportsForReport,
-  recordLastExports,
-} from '../../src/services/cloudhsm/cluster/exports.ts';
+import { recordExportsForReport, recordLastExports } from '../../src/services/cloudhsm/cluster/exports.ts';
 import { progressOf } from '../../src/services/cloudhsm/cluster/progress.ts';
-import { clusterRowId } from '../../src/services/cloudhsm/cluster.ts';
-import { bindCloudHsm } from '../../src/services/cloudhsm/start.ts';
-import { exportedKeysOf, findExport } from '../../src/services/kms/export-receipts.ts';
-import { type Handlers, routesOf } from '../../src/wire/link.ts';
-import { HmacAuthenticator } from '../database/hmac-authenticator.ts';
-import { temporaryStore } from '../database/temporary.ts';
+import { findExport } from '../../src/services/kms/export-receipts.ts';
 import { waitFor } from '../support/cloudhsm.ts';
 import { PLACE } from '../support/cloudhsm-parts.ts';
-import { makeCustomerCa } from '../support/customer-ca.ts';
 import { overwriteRow } from '../support/rows.ts';
+import {
+  type Answers,
+  certificateIn,
+  clusterId,
+  hex,
+  hsmId,
+  listing,
+  SECOND,
+  signed,
+  start,
+  statementOf,
+  stopTime,
+  unwrappedKey,
+} from './hostile-machine.ts';
 
-const [clusterId, hsmId, SECOND] = ['cluster-aaaaaaaaaaa', 'hsm-aaaaaaaaaaa', 'hsm-bbbbbbbbbbb'];
-const MACHINE = 'machine_own';
 const LONG = 'a'.repeat(100_000);
 const LOCKED = { state: hsmStates.indexOf('locked') };
 const UNATTENDED = { mode: modes.indexOf('unattended') };
-const [ca, clusterKey, hsmKey] = [makeCustomerCa(), newKey(), newKey()];
-const clusterCertificate = ca.sign(signingRequest(clusterKey, clusterId));
-const certificateIn = (id: string) =>
-  hsmCertificate(hsmKey, { clusterId: id, hsmId }, 'active', clusterKey, clusterCertificate);
-const ownCertificate = certificateIn(clusterId);
-const initialization = { clusterCertificate, trustAnchor: ca.certificate };
-const ACTIVE: HsmStatus = {
-  ...initialization,
-  hsmId,
-  running: true,
-  activated: true,
-  state: hsmStates.indexOf('active'),
-  mode: modes.indexOf('attended'),
-  problem: '',
-  reason: '',
-  csr: '',
-  certificate: '',
-  deviceProblem: '',
-  identity: Buffer.alloc(0),
-  changes: 0,
-  saved: 0,
-  users: 0,
-  keys: 0,
-  exports: 0,
-  fileBytes: 0,
-  members: [],
-  online: [],
-  unreached: [],
-};
-
-const hex = (size: number): string => randomBytes(size).toString('hex');
-const unwrappedKey = () => ({ handle: hex(8), lineage: hex(16), created: 1, origin: 1 });
-const statementOf = (change = {}): string =>
-  JSON.stringify({
-    ...unwrappedKey(),
-    type: 'export',
-    clusterId,
-    hsmId,
-    origin: 'generated',
-    time: 1,
-    wrapped: hex(32),
-    ...change,
-  });
-function signed(statement = statementOf(), certificate = ownCertificate) {
-  const signature = signWith(hsmKey)(Buffer.from(RECEIPT_PREFIX + statement));
-  return {
-    id: `${hex(8)}/${hex(32)}`,
-    receipt: encodeReceipt({ statement, certificate, clusterCertificate, signature }),
-  };
-}
 const never = () => new Promise<never>(() => undefined);
-
-type Answers = Partial<Handlers<typeof toHost>>;
-const listing = (
-  exports: readonly ReturnType<typeof signed>[],
-  keys: readonly ReturnType<typeof unwrappedKey>[] = [],
-): Answers => ({
-  exports: ({ after }) => ({ exports: after === '' ? exports : [] }),
-  unwrapped: ({ after }) => ({ keys: after === '' ? keys : [] }),
-});
-
-/** Stops the clock of `performance.now()`. Returns a function that advances it. */
-function stopTime(t: TestContext): (ms: number) => void {
-  let now = performance.now();
-  t.mock.method(performance, 'now', () => now);
-  return (ms) => {
-    now += ms;
-  };
-}
-
-/** Starts the service with an active cluster on a machine that gives these answers. */
-async function start(t: TestContext, answers: Answers = {}, hsmIds = [hsmId], machine = MACHINE) {
-  const { store, destroy } = await temporaryStore();
-  const rows = await openRows(store, new HmacAuthenticator());
-  const disk = { bytes: 2 ** 30, files: 1000, total: 2 ** 30 };
-  const space = new RowSpace({ free: () => ({ ...disk }), reusable: async () => 0 });
-  const ledger = new Ledger({ store, rows, space, hasContentOnDisk: true, ownerOf: () => undefined });
-  const [append, warn] = [t.mock.fn(), t.mock.fn()];
-  const common = { rows, ledger, clock: Date, journal: { append } as unknown as Journal };
-  const client = new HostClient({
-    requestPair: () => undefined,
-    machine: 'own',
-    added: { id: machine, port: 1 },
-  });
-  const { cloudHsm: parts, reconciler } = bindCloudHsm({
-    ...common,
-    events: serviceEvents('cloudhsm.amazonaws.com', { ...common, encodeEvent: createEncoder('test') }),
-    host: new HsmHosts([client]),
-    authorizer: ownerAuthorizer,
-    settings: { hsmNetwork: '127.97', hsmPort: 2223, regions: [] },
-    log: { warn, error: warn },
-  });
-  await overwriteRow(rows, 'hsm-cluster', clusterRowId(PLACE, clusterId), {
-    ...PLACE,
-    id: clusterId,
-    family: clusterId,
-    state: 'ACTIVE',
-    start: 'attended',
-    tags: [],
-    retentionDays: 7,
-    elsewhere: machine,
-    machineNames: ['own'],
-    initialization,
-    hsms: hsmIds.map((id) => ({ id, state: 'ACTIVE', beginning: 'first', address: `${machine}:2224` })),
-  });
-  const done = () => ({});
-  const usual = {
-    identify: () => ({ machine: 'm' }),
-    claim: done,
-    run: done,
-    report: done,
-    exportsRecorded: done,
-  };
-  const routes = routesOf(toHost, { ...usual, ...listing([]), ...answers } as Handlers<typeof toHost>);
-  const [near, far] = await makePair();
-  const link = new HsmLink(far, toFront, { routes, pauseWhenBlocked: false });
-  client.attach(near);
-  t.after(async () => {
-    link.close();
-    await reconciler.stop();
-    await destroy();
-  });
-  await waitFor('the machine', async () => client.machineId);
-  const report = (change: Partial<HsmStatus> = {}) => link.call('status', { ...ACTIVE, ...change });
-  for (const id of hsmIds) {
-    parts.host.follow(id, { ...PLACE, machine });
-    await report({ hsmId: id });
-  }
-  const stored = async () => (await parts.clusters.get(PLACE, clusterId)) ?? assert.fail('no cluster');
-  return {
-    parts,
-    reconciler,
-    disk,
-    report,
-    stored,
-    warn,
-    commits: () => append.mock.callCount(),
-    lead: () => Leadership.sole().whileLeading((term) => reconciler.lead(term)),
-    record: async (deadline?: number) => recordExports((await stored()).value, parts, deadline),
-    recorded: async () => (await exportedKeysOf(rows, PLACE.account)).length,
-    putBackup: (id: string, state: string, account: string = PLACE.account) =>
-      overwriteRow(rows, 'hsm-backup', `${account}/${PLACE.region}/${id}`, {
-        ...PLACE,
-        account,
-        id,
-        clusterId,
-        state,
-        created: 0,
-        elsewhere: machine,
-        machines: [machine],
-      }),
-  };
-}
 
 for (const [what, answers] of Object.entries({
   'a long handle': listing([], [{ ...unwrappedKey(), handle: LONG }]),
