@@ -4,13 +4,14 @@
  * connection. No message contains key material in the clear.
  */
 
+import { MAX_KEY_REPLACEMENTS, MAX_PEM_LENGTH } from '../hsm/protocol/chain.ts';
 import { auditHead, exportList, unwrappedList } from '../hsm/protocol/host-messages.ts';
 import { isNetwork } from '../platform/api/http/trusted-proxies.ts';
 import {
   bytes,
+  checked,
   type Field,
   type FieldType,
-  FrameError,
   flag,
   list,
   optional,
@@ -28,32 +29,20 @@ import { define, empty } from '../wire/link.ts';
  */
 const id = (kind: 'hsm' | 'cluster' | 'backup', orNone = false): Field<string> => {
   const form = /^([a-z]+)-[2-7a-zA-Z]{11,16}$/;
-  return {
-    write: text.write,
-    read(reader) {
-      const value = text.read(reader);
-      if (form.exec(value)?.[1] !== kind && !(orNone && value === ''))
-        throw new FrameError(`no id of kind ${kind}`);
-      return value;
-    },
-  };
+  return checked(
+    text,
+    `id of kind ${kind}`,
+    (value) => form.exec(value)?.[1] === kind || (orNone && value === ''),
+  );
 };
-const port: Field<number> = {
-  write: u32.write,
-  read(reader) {
-    const value = u32.read(reader);
-    if (value < 1 || value > 65_535) throw new FrameError('no port');
-    return value;
-  },
-};
-const network: Field<string> = {
-  write: text.write,
-  read(reader) {
-    const value = text.read(reader);
-    if (!isNetwork(value)) throw new FrameError('no network');
-    return value;
-  },
-};
+const port = checked(u32, 'port', (value) => value >= 1 && value <= 65_535);
+const network = checked(text, 'network', isNetwork);
+
+// The server stores the following values, and a tenant's host may be hostile.
+/** The limit leaves room for other line breaks than those that the tenant sent. */
+const pem = (count = 1) => checked(text, 'PEM', ({ length }) => length <= count * 2 * MAX_PEM_LENGTH);
+const sha256 = checked(bytes, 'SHA-256', ({ length }) => length === 32);
+
 const hsm = { hsmId: id('hsm') } as const;
 const backup = { backupId: id('backup') } as const;
 
@@ -73,10 +62,10 @@ const status = {
   state: u8,
   mode: u8,
   reason: text,
-  csr: text,
-  clusterCertificate: text,
-  trustAnchor: text,
-  certificate: text,
+  csr: pem(),
+  clusterCertificate: pem(),
+  trustAnchor: pem(),
+  certificate: pem(MAX_KEY_REPLACEMENTS),
   identity: bytes,
   changes: u64,
   saved: u64,
@@ -147,11 +136,7 @@ export const toHost = {
    * Creates a backup, replacing any with the same id. It is durable when the reply arrives. `hostOpens` is true if the
    * host secret can open it too.
    */
-  backup: define(
-    5,
-    struct({ ...hsm, ...backup }),
-    struct({ size: u32, sha256: bytes, keys: u32, hostOpens: flag }),
-  ),
+  backup: define(5, struct({ ...hsm, ...backup }), struct({ size: u32, sha256, keys: u32, hostOpens: flag })),
   /** Succeeds if the backup was removed before. */
   removeBackup: define(6, struct(backup), empty),
   /** Forwarded to the HSM (hsm/protocol/host-messages.ts). */

@@ -41,7 +41,7 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
       ...(material.wasOutside ? [outsideOriginNote(material)] : []),
       ...(mayHaveUnknownExports(collected.holdings, material)
         ? [
-            `An HSM that had it was removed before it reported which keys had left it, or a restore lost that record: somebody unknown may have it. ${soleHolderHint(material)}`,
+            `An HSM that had it was removed before it reported which keys had left it, or that record is incomplete after a restore or at a storage or time limit: somebody unknown may have it. ${soleHolderHint(material)}`,
           ]
         : []),
       ...exportsOfMaterial(collected.hsmExports, material)
@@ -80,7 +80,7 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
     : []),
   ...[...new Set(unreachableClusters(collected))].map(
     (cluster) =>
-      `No HSM of ${cluster} can be asked now which keys left it. Unlock one, or add the receipt of an exported key: lockholm custody receipt add FILE`,
+      `No HSM of ${cluster} can be asked now which keys left it. Unlock one, check the account’s storage limit if it is on your own machine, or add the receipt of an exported key: lockholm custody receipt add FILE`,
   ),
 ];
 
