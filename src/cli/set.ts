@@ -26,12 +26,13 @@ export function registerSet(admin: Command): void {
       const settings = asUsageError(() => loadSettings({ flags, env: {}, cwd: dirname(path) }));
       for (const { key, value } of changes) file.set(key, value);
       await file.write();
-      const next = changes.every(({ reloads }) => reloads)
-        ? 'run lockholm admin reload'
-        : 'restart the server';
-      print(`Changed ${path}. To apply it, ${next}.`);
       const isMove = changes.some(({ name }) => ['data', 'seal', 'backup', 'loneSnapshots'].includes(name));
       const commands = isMove ? commandsForNewFolders({ layout: filesBeside(path), settings }) : [];
+      // systemd builds the sandbox at a start, so a reload cannot open a folder.
+      const canReload = commands.length === 0 && changes.every(({ reloads }) => reloads);
+      print(
+        `Changed ${path}. To apply it, ${canReload ? 'run lockholm admin reload' : 'restart the server'}.`,
+      );
       if (commands.length > 0) print(`Before that, let the service write there:\n  ${commands.join('\n  ')}`);
     });
 }

@@ -12,7 +12,7 @@ import { loadSeal } from '../engine/seal/file.ts';
 import { hsmsPath } from '../hsm-host/files.ts';
 import { readPresharedKey } from '../hsm-host/preshared-key.ts';
 import { journalPath, nextSealPath, nodePath, storePath } from '../platform/files/data-files.ts';
-import { DataFolderError, hasMarkerFile } from '../platform/files/data-folder.ts';
+import { checkFolderAccess, DataFolderError, hasMarkerFile } from '../platform/files/data-folder.ts';
 import { requireSealFolder } from '../seal/supervisor/create.ts';
 import { requireUnusedSeal } from '../seal/supervisor/owner.ts';
 import { remoteHsmHosts } from '../settings/hsm-hosts.ts';
@@ -25,8 +25,12 @@ export async function checkEveryStart(settings: Settings): Promise<void> {
   if (settings.init !== null) await checkInit(settings.init);
   if (settings.store !== null) checkNodeStart(settings);
   await refuseEarlierFolder(settings.data);
-  if (settings.store === null && !holdsData(settings.data) && !isReplacing(settings.data))
+  if (settings.store === null && !holdsData(settings.data) && !isReplacing(settings.data)) {
+    // A folder that cannot be entered, as after a restore by root, only seems to be empty.
+    if (existsSync(settings.data) && !existsSync(`${settings.data}/.`))
+      await checkFolderAccess(settings.data);
     requireUnusedSeal(settings.seal, settings.data);
+  }
   for (const { key } of remoteHsmHosts(settings)) (await readPresharedKey(key)).fill(0);
   if (settings.volumeHost !== null) (await readPresharedKey(settings.volumeHostKey, VOLUME_HOST)).fill(0);
 }

@@ -79,6 +79,7 @@ for (const [flags, code, message] of [
   ['--store postgres://u:precious@db/x', 2, /--store-password-file/],
   ['--data a\nUser=root', 2, /control character/],
   ['--seal used/seal', 2, /never overwritten/],
+  ['--seal used', 2, /name a file, such as \S+used\/seal/],
   ['--backup used', 2, /not empty/],
   ['--seal new/data/seal', 2, /a folder of their own/],
   ['--seal stick/seal', 2, /its copy .* would be on that disk/],

@@ -127,7 +127,7 @@ test("the database and its log must belong together, and to the server's user al
   }
   using _access = replaceBuiltin(fs, 'accessSync', failingWith('EACCES'));
   assert.throws(prepare, /cannot be read and written/);
-  using _user = replaceBuiltin(process, 'getuid', () => fs.statSync(path).uid + 1);
+  using _user = replaceBuiltin(process, 'geteuid', () => fs.statSync(path).uid + 1);
   assert.throws(prepare, /belongs to user/);
 });
 

@@ -1,7 +1,7 @@
 /** Runs `lockholm recover` against a socket with prepared answers, and records the operations that it calls. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { existsSync } from 'node:fs';
+import { chownSync, existsSync, statSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
@@ -19,6 +19,7 @@ async function recover(state: 'held' | 'serving', problems: readonly string[], .
   await using closing = new AsyncDisposableStack();
   const data = await mkdtemp(join(tmpdir(), 'lockholm-steps-'));
   closing.defer(() => rm(data, { recursive: true }));
+  if (process.geteuid?.() === 0) chownSync(data, 65_534, 65_534);
   const answers: Record<string, object> = {
     CheckRows: { Count: 0, Incomplete: false, Digest: '', Rows: [] },
     CreateCheckpoint: {},
@@ -41,6 +42,9 @@ async function recover(state: 'held' | 'serving', problems: readonly string[], .
     args,
     {},
   );
+  if (existsSync(choicePath(data)))
+    assert.equal(statSync(choicePath(data)).uid, statSync(data).uid, 'the server must own what root writes');
+  assert.equal(process.geteuid?.(), process.getuid?.());
   return { stderr, changes };
 }
 

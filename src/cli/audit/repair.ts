@@ -19,6 +19,7 @@ import { lockholmEvent } from '../../platform/audit/lockholm-event.ts';
 import { lockDataFolder } from '../../platform/database/data-lock.ts';
 import { journalPath } from '../../platform/files/data-files.ts';
 import { replaceFileDurably, syncFolder } from '../../platform/files/durable-file.ts';
+import { actAsOwner } from '../../platform/files/folder-owner.ts';
 import { ignoreMissing } from '../../platform/files/missing-files.ts';
 import { OPERATOR_ACCOUNT } from '../../platform/service/operator/operation.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
@@ -52,6 +53,7 @@ export function registerRepair(audit: Command): void {
     const { data, json } = options;
     if (!existsSync(journalPath(data)))
       throw new Failure(`${data} has no audit log in files. Name the server's data folder with --data.`);
+    using _owner = actAsOwner(data);
     await refuseEarlierFolder(data);
     using locks = new DisposableStack();
     for (const name of ['lock', 'front-lock'] as const) locks.defer(await lockDataFolder(data, name));

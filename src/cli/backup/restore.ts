@@ -10,9 +10,11 @@ import { isoTime } from '../../platform/service/operator/shapes.ts';
 import type { SealedPoint } from '../../seal/state.ts';
 import { addStoreOptions, connectToStore } from '../database.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../failure.ts';
+import { filesBeside } from '../init/layout.ts';
 import { print, printJson, printNotice, quoteForShell } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
 import { progressLine, readableSize } from '../progress.ts';
+import { SYSTEM_FILE } from '../settings-file.ts';
 import {
   addBucketOptions,
   addSealOptions,
@@ -164,11 +166,15 @@ function nextSteps(
   const where = `--data ${quoteForShell(data)}`;
   const storeFlag = options.store === undefined ? '' : ` --store ${options.store === '' ? "''" : 'URL'}`;
   const serve = `  lockholm serve ${where}${storeFlag}${flags}${config === undefined ? '' : ` --config ${quoteForShell(resolve(config))}`}${objectFlags(options)}`;
-  const replace = [
-    `${serve} --backup ${quoteForShell(path)} &`,
-    `  lockholm admin wait ${where}`,
-    `  lockholm backup promote --up-to-date ${where}`,
-  ];
+  // A server that root starts by hand would fill the service's repository with files that the service cannot read.
+  const isService = config === SYSTEM_FILE && existsSync(filesBeside(config).unit);
+  const start = isService
+    ? [
+        `  chown -R lockholm: ${quoteForShell(data)}`,
+        '  systemctl restart lockholm  # first put any new folder, database or prefix in its settings',
+      ]
+    : [`${serve} --backup ${quoteForShell(path)} &`, `  lockholm admin wait ${where}`];
+  const replace = [...start, `  lockholm backup promote --up-to-date ${where}`];
   const restored = [
     store === undefined
       ? `Restored into ${data}.`

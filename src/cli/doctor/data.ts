@@ -116,8 +116,17 @@ const drill: Check = async ({ settings, seals, command }) => {
   return isOutdated && again('The seal was rotated after the last drill.');
 };
 
-const dataFolder: Check = ({ settings: { data, store }, set }) => {
-  if (!existsSync(data)) return store === null && problem(`${data} does not exist.`, 'lockholm init');
+const dataFolder: Check = ({ settings: { data, store, backup }, set, command }) => {
+  if (!existsSync(data))
+    return (
+      store === null &&
+      (backup === null
+        ? problem(`${data} does not exist.`, 'lockholm init')
+        : problem(
+            `${data} does not exist. Mount its disk, or if that is lost, restore the backup.`,
+            command('backup', 'restore', backup, '--data', data),
+          ))
+    );
   const path = quoteForShell(data);
   return [
     (statSync(data).mode & 0o077) !== 0 && problem(`${data} is open to other users.`, `chmod 700 ${path}`),

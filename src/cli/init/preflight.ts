@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
-import { accessSync, constants, existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { accessSync, constants, existsSync, readdirSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
@@ -69,8 +69,6 @@ export async function checkPlan(plan: Plan, isDryRun: boolean): Promise<void> {
 
 function checkPlaces({ layout, settings, recovery }: Plan): void {
   const { seal } = settings;
-  if (statSync(seal, { throwIfNoEntry: false })?.isDirectory())
-    throw refusal(`--seal names a file, such as ${join(seal, 'seal')}.`);
   const folders = [...writtenFolders({ ...settings, loneSnapshots: null }), recovery];
   for (const [i, folder] of folders.entries()) {
     const inner = [layout.folder, ...folders.toSpliced(i, 1)].find((other) => isWithin(other, folder));

@@ -1,7 +1,7 @@
 /** The questions of `lockholm init`. Each is also a flag, and a key of the file of answers. */
-import { readFileSync } from 'node:fs';
+import { readFileSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
-import { basename, resolve } from 'node:path';
+import { basename, join, resolve } from 'node:path';
 import { type Law, parseLaw, unknownLaw } from '../../core/laws.ts';
 import { processUser } from '../../core/process-user.ts';
 import { parseSshKey } from '../../core/ssh-signature.ts';
@@ -138,6 +138,12 @@ export const questions: readonly Question[] = [
   ...setting('data', { text: 'the data folder', fallback: (answers) => places(answers).data }),
   ...setting('seal', {
     text: 'the file that unlocks the data, on another disk',
+    parse(answer, folder) {
+      const seal = path(answer, folder);
+      if (statSync(seal, { throwIfNoEntry: false })?.isDirectory())
+        throw new NotAllowed(`name a file, such as ${join(seal, 'seal')}`);
+      return seal;
+    },
     fallback: (answers) => places(answers).seal,
   }),
   ...setting('backup', {

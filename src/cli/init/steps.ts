@@ -12,6 +12,7 @@ import { credentialsSection } from '../../operator/accounts/aws-files.ts';
 import { authorityPath } from '../../operator/tls/authority-files.ts';
 import { BucketClient } from '../../platform/bucket/client.ts';
 import { createFileDurably, syncFolder } from '../../platform/files/durable-file.ts';
+import { usersNotePath } from '../../seal/supervisor/owner.ts';
 import { backupBucket } from '../../settings/backup.ts';
 import { formatFile } from '../custodians/files.ts';
 import { draftRequest } from '../custodians/request.ts';
@@ -46,11 +47,15 @@ export function serverSteps(plan: Plan): readonly Step[] {
 export function nodeSteps(site: Site): readonly Step[] {
   const adopt = async () => {
     await prepareFolders(site);
-    await makePrivate(site.settings.seal, PRIVATE, findServiceUser(site));
+    for (const file of sealFiles(site).filter(existsSync))
+      await makePrivate(file, PRIVATE, findServiceUser(site));
     await runAsService(site, 'serve', '--check');
   };
   return [...userSteps(site), ['data', site.settings.data, adopt], ...serviceSteps(site)];
 }
+
+/** A copy of the first node's seal folder has both of these. */
+const sealFiles = ({ settings: { seal } }: Site): readonly string[] => [seal, usersNotePath(seal)];
 
 const userSteps = (site: Site): readonly Step[] =>
   site.layout.isSystem && !findServiceUser(site) ? [['user', 'lockholm', () => addServiceUser(site)]] : [];
@@ -117,7 +122,7 @@ async function prepareFolders(site: Site): Promise<void> {
   for (const folder of writtenFolders(site.settings)) {
     await mkdir(folder, { recursive: true, mode: 0o755 });
     // A folder with other files, such as /etc for a node's seal, keeps its owner.
-    if (namesIn(folder).every((name) => join(folder, name) === site.settings.seal))
+    if (namesIn(folder).every((name) => sealFiles(site).includes(join(folder, name))))
       await makePrivate(folder, 0o700, user);
     await syncFolder(dirname(folder));
   }

@@ -17,6 +17,7 @@ import { isBucketUrl } from '../../platform/bucket/settings.ts';
 import { choicePath, pendingRestorePath, replacedPath, storePath } from '../../platform/files/data-files.ts';
 import { openDataFolder } from '../../platform/files/data-folder.ts';
 import { replaceFileDurably, syncFolder } from '../../platform/files/durable-file.ts';
+import { actAsOwner } from '../../platform/files/folder-owner.ts';
 import { firstRetained, readJournal } from '../audit/journal.ts';
 import { type BackupSettings, openCipher, openClient } from '../backup/bucket.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../failure.ts';
@@ -76,6 +77,7 @@ const keepSingleServer = (data: string): Step => ({
   finding: 'This server was found behind its backup repository.',
   remedy: KEEP,
   async run() {
+    using _owner = actAsOwner(data);
     await keepHeldData(data);
     printNotice(
       'Create a new repository with lockholm backup init, restart the server with it, and then run lockholm recover again.',
@@ -89,6 +91,7 @@ const keepAtNextStart = (data: string): Step => ({
   finding: `No node runs on ${data}.`,
   remedy: KEEP,
   async run() {
+    using _owner = actAsOwner(data);
     await openDataFolder(data);
     await choose(data, 'keep');
     printNotice('Start a node on this folder before any other, and then run lockholm recover again.');
@@ -96,8 +99,10 @@ const keepAtNextStart = (data: string): Step => ({
   },
 });
 
-const choose = (data: string, way: Choice['way']): Promise<void> =>
-  replaceFileDurably(choicePath(data), `${JSON.stringify({ id: randomUUID(), way })}\n`, 0o600);
+async function choose(data: string, way: Choice['way']): Promise<void> {
+  using _owner = actAsOwner(data);
+  await replaceFileDurably(choicePath(data), `${JSON.stringify({ id: randomUUID(), way })}\n`, 0o600);
+}
 
 async function restoreBeside(
   data: string,
@@ -114,6 +119,7 @@ async function restoreBeside(
   // These load the services, which the other commands do not need.
   const { restoreBackup } = await import('../../backup/restore/restore.ts');
   const { allTables: tables } = await import('../../operator/subsystems.ts');
+  using _owner = actAsOwner(data);
   const folder = recoveringPath(data);
   await rm(folder, { recursive: true, force: true });
   await mkdir(folder, { mode: 0o700 });

@@ -2,7 +2,7 @@
  * Opens the data folder, and refuses one with a wrong owner, mode or format. The file VERSION marks a folder as
  * Lockholm's (docs/internals/formats/store.md).
  */
-import { constants, existsSync, type Stats } from 'node:fs';
+import { constants, existsSync } from 'node:fs';
 import { access, chmod, mkdir, readdir, realpath, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { readFileIfExists, replaceFileDurably, syncFolder } from './durable-file.ts';
@@ -53,7 +53,7 @@ export async function openDataFolder(folder: string): Promise<DataFolder> {
   const path = resolve(folder);
   checkLength(path);
   await createIfAbsent(path);
-  await checkAccess(path, await stat(path));
+  await checkFolderAccess(path);
   checkLength(await realpath(path));
   const mark = await readMark(path);
   if (mark === undefined) {
@@ -110,9 +110,11 @@ async function makeFolders(path: string): Promise<boolean> {
   return true;
 }
 
-async function checkAccess(path: string, folder: Stats): Promise<void> {
+/** Rejects with DataFolderError unless the folder is this user's, private and writable. */
+export async function checkFolderAccess(path: string): Promise<void> {
+  const folder = await stat(path);
   const refuse = (why: string) => new DataFolderError('permissions', `data folder ${path} ${why}`);
-  const uid = process.getuid?.();
+  const uid = process.geteuid?.();
   if (uid !== undefined && folder.uid !== uid)
     throw refuse(
       `belongs to user ${folder.uid}, and Lockholm runs as user ${uid}: run it as the owner, or run chown -R ${uid} ${path}`,

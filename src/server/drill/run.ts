@@ -1,6 +1,6 @@
 /** `lockholm backup drill`: restores the newest point, and starts a server on it that only reads (docs/internals/decisions/continuous-backup.md#drills). */
 
-import { lstatSync, statfsSync, statSync } from 'node:fs';
+import { statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type DrillCounts, recordDrill } from '../../backup/drill-record.ts';
 import { bucketRepository } from '../../backup/repository/bucket.ts';
@@ -11,6 +11,7 @@ import { MIB } from '../../core/lru-cache.ts';
 import { allTables } from '../../operator/subsystems.ts';
 import { BucketClient } from '../../platform/bucket/client.ts';
 import { openDataFolder } from '../../platform/files/data-folder.ts';
+import { findOtherOwner } from '../../platform/files/folder-owner.ts';
 import { backupKeyFrom, requireOpenSeal } from '../../seal/supervisor/backup-key.ts';
 import { requireOpensPoint } from '../../seal/supervisor/restore-check.ts';
 import type { ServerSeal } from '../../seal/supervisor/server-seal.ts';
@@ -71,10 +72,8 @@ export async function runDrill(settings: Settings, options: DrillOptions): Promi
 
 /** Root can read the seal's copy, which the server's user cannot. The rest of the drill runs as that user. */
 function becomeOwner(data: string, seal: ServerSeal): void {
-  // That user could replace its folder with a link to one of root's, so only root's own link is followed.
-  const named = lstatSync(data, { throwIfNoEntry: false });
-  const owner = named?.uid === 0 ? statSync(data) : named;
-  if (process.getuid?.() !== 0 || owner === undefined || owner.uid === 0) return;
+  const owner = findOtherOwner(data);
+  if (owner === undefined) return;
   seal.holdKeys();
   process.chdir('/');
   process.setgroups?.([]);

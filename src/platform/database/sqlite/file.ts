@@ -6,7 +6,7 @@ import { StoreError } from '../contract.ts';
 const stat = (path: string): Stats | undefined => statSync(path, { throwIfNoEntry: false });
 
 function checkOwned(path: string, file: Stats): void {
-  const uid = process.getuid?.();
+  const uid = process.geteuid?.();
   if (uid !== undefined && file.uid !== uid)
     throw new StoreError(
       'unavailable',
