@@ -56,6 +56,12 @@ test('systemd accepts the units', () => {
   assert.equal(status, 0, stderr);
 });
 
+test('the dynamic user is not named like the group of the socket, which systemd refuses at the start', () => {
+  const unit = (kind: string) => readFileSync(join(root, 'packaging', `lockholm-pkcs11.${kind}`), 'utf8');
+  const user = /^User=(.+)$/m.exec(unit('service'))?.[1] ?? 'lockholm-pkcs11';
+  assert.notEqual(user, /^SocketGroup=(.+)$/m.exec(unit('socket'))?.[1]);
+});
+
 test('the start limit is reached by a bridge that keeps failing', () => {
   const unit = readFileSync(join(root, 'packaging', 'lockholm-pkcs11.service'), 'utf8');
   const [unitSection = '', serviceSection = ''] = unit.split('[Service]');
