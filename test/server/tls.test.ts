@@ -1,5 +1,6 @@
 /** HTTPS of a running server, with a configured certificate and with --tls auto. */
 import assert from 'node:assert/strict';
+import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { Agent } from 'node:https';
@@ -20,6 +21,7 @@ import {
   UploadPartCommand,
 } from '@aws-sdk/client-s3';
 import { openLocalAuthority } from '../../src/operator/tls/local-authority.ts';
+import { apiCertificate } from '../../src/operator/tls/tls.ts';
 import { loadSettings } from '../../src/settings/settings.ts';
 import { readCredentials } from '../clients/environment.ts';
 import { startServer, type TestServer } from '../support/server.ts';
@@ -133,6 +135,19 @@ test('with --tls auto, clients get a CA certificate to trust', async () => {
   } finally {
     await server.stop();
   }
+});
+
+test('the certificate of --tls auto names the server, its accounts and the console', async (t) => {
+  const data = mkdtempSync(join(tmpdir(), 'lockholm-names-'));
+  t.after(() => rmSync(data, { recursive: true }));
+  const urls = { publicUrl: 'https://keys.example.com:4566', consoleUrl: 'https://console.example.com:4567' };
+  const source = await apiCertificate(
+    loadSettings({ flags: { data, tls: 'auto', ...urls }, env: {}, cwd: data }),
+  );
+  const certificate = new X509Certificate(source?.read().cert ?? '');
+  for (const name of ['keys', '111122223333.keys', 'console'])
+    assert.ok(certificate.checkHost(`${name}.example.com`), name);
+  assert.equal(certificate.checkHost('other.example.com'), undefined);
 });
 
 test('contradictory TLS settings are refused', () => {

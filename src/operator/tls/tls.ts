@@ -1,5 +1,6 @@
 /** The sources of the certificates with which the server listens. */
 
+import { isIP } from 'node:net';
 import { DAY_MS } from '../../core/clock.ts';
 import { messageOf } from '../../core/errors.ts';
 import { FIRST_ACCOUNT } from '../../core/ids.ts';
@@ -12,7 +13,7 @@ const RENEWAL_MS = 14 * DAY_MS;
 
 /** Returns the source of the API's certificate; undefined for plain HTTP. */
 export async function apiCertificate(settings: Settings): Promise<TrustSource<TlsCertificate> | undefined> {
-  const { tls, tlsCert, tlsKey, listen, data, s3Domain, publicUrl } = settings;
+  const { tls, tlsCert, tlsKey, listen, data, s3Domain, publicUrl, consoleUrl } = settings;
   if (tlsCert !== null && tlsKey !== null) return serverFiles('--tls', tlsCert, tlsKey);
   if (tls === 'off') return undefined;
   const authority = await openLocalAuthority(data);
@@ -21,8 +22,9 @@ export async function apiCertificate(settings: Settings): Promise<TrustSource<Tl
     '*.localhost',
     `${FIRST_ACCOUNT}.localhost`,
     ...(isAny(listen.host) ? [] : [listen.host]),
-    ...(publicUrl === null ? [] : [new URL(publicUrl).hostname.replace(/^\[|\]$/g, '')]),
+    ...(publicUrl === null ? [] : withAccountNames(hostOf(publicUrl))),
     ...(s3Domain === null ? [] : [s3Domain, `*.${s3Domain}`]),
+    ...(consoleUrl === null ? [] : [hostOf(consoleUrl)]),
   ];
   let issued = { at: Date.now(), certificate: authority.issue(names) };
   return {
@@ -56,4 +58,7 @@ export function checkServerFiles({ tlsCert, tlsKey, xksTlsCert, xksTlsKey }: Set
   }
 }
 
+/** Clients of S3 Control connect to ACCOUNT.HOST. */
+const withAccountNames = (host: string): string[] => (isIP(host) === 0 ? [host, `*.${host}`] : [host]);
+const hostOf = (url: string): string => new URL(url).hostname.replace(/^\[|\]$/g, '');
 const isAny = (host: string): boolean => host === '0.0.0.0' || host === '::';
