@@ -217,6 +217,7 @@ describe('the search for a refusal', () => {
     'ends after more blocks': [[...Array(201).fill({ index: 0 }), step()], false],
     'ends after 10,000 entries': [[...Array(10_000).fill(step({ requestId: 'other' })), step()], false],
     'needs the whole request id': [[step({ requestId: 'wanted-too' })], false],
+    'takes the id of the event too': [[step({ id: 'wanted', requestId: 'other' })], true],
     "skips the copy of another account's call": [[step({ shared: 'original' })], false],
     "does not reveal that another account's key exists": [[step({ decision: foreign })], false],
     "shows what the caller's own policies lack": [

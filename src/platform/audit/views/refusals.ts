@@ -1,5 +1,5 @@
 /**
- * Finds the events of refused requests by request id, so that an account's administrators can look up the reason (STS
+ * Finds refused requests by request id or event id, so that an account's administrators can look up the reason (STS
  * API reference, "DecodeAuthorizationMessage"). Only the account's recent entries are searched, because a full
  * search would be too expensive. The operator's `lockholm policy explain` searches the whole journal.
  */
@@ -14,25 +14,25 @@ const SEARCH_ENTRIES = 10_000;
 const SEARCH_BLOCKS = 200;
 
 export function searchRefusals(log: AccountLog): {
-  find(account: string, requestId: string): Promise<JournalEntry | undefined>;
+  find(account: string, id: string): Promise<JournalEntry | undefined>;
 } {
   const queue = new FairQueue(1);
-  const search = async (account: string, requestId: string) => {
+  const search = async (account: string, id: string) => {
     const range = { account, from: 0, to: log.size, since: -Infinity, until: Infinity, newestFirst: true };
     let [entries, blocks] = [0, 0];
     for await (const { entry } of log.readAccount(range)) {
       if (entry === undefined ? ++blocks > SEARCH_BLOCKS : ++entries > SEARCH_ENTRIES) break;
-      if (entry === undefined || !envelopeIncludes(entry, requestId)) continue;
+      if (entry === undefined || !envelopeIncludes(entry, id)) continue;
       const { envelope, body: { decision } = {} } = parseEvent(entry);
-      if (envelope.requestId !== requestId || isOwnerCopy(envelope)) continue;
+      if ((envelope.requestId !== id && envelope.id !== id) || isOwnerCopy(envelope)) continue;
       if (decision !== undefined && 'missing' in decision && mayKnow(account, decision)) return entry;
     }
     return undefined;
   };
   return {
-    async find(account, requestId) {
+    async find(account, id) {
       await log.catchUp();
-      return queue.run(account, () => search(account, requestId));
+      return queue.run(account, () => search(account, id));
     },
   };
 }

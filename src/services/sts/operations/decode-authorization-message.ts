@@ -17,7 +17,8 @@ export const decodeAuthorizationMessage = operation('DecodeAuthorizationMessage'
     const entry = await refusals.find(account, EncodedMessage);
     if (entry !== undefined) return { DecodedMessage: JSON.stringify(decoded(explainDecision(entry))) };
     throw invalidAuthorizationMessage(
-      "The message must be the id of one of the account's recently refused requests",
+      "The message must be the id of one of the account's recently refused requests. " +
+        'If KMS refused a call from S3 or EC2, use the id of that call: lockholm audit tail',
     );
   },
 });
