@@ -1,5 +1,6 @@
 import { spawn } from 'node:child_process';
 import type { Command } from 'commander';
+import { isLoopback } from '../core/loopback.ts';
 import * as model from '../core/shapes/lockholm.ts';
 import { ApiClient } from './api-client.ts';
 import { print, printJson, printNotice } from './output.ts';
@@ -12,11 +13,16 @@ export function registerConsole(program: Command): void {
     .description('print a link that signs you in to the web console, once, within five minutes')
     .option('--open', 'also open it in the browser; other users of this machine can see it until it is used');
   addTaskOptions(command).action(async (options: TaskOptions & { readonly open?: boolean }) => {
-    const link = await (await ApiClient.open(options)).call(model, 'CreateSignInLink', {});
+    const api = await ApiClient.open(options);
+    const link = await api.call(model, 'CreateSignInLink', {});
     if (options.open) openBrowser(link.Url);
     if (options.json) return printJson({ ...link, Expiration: new Date(link.Expiration).toISOString() });
     printNotice('This link signs in with your rights. It works once, within five minutes:');
     print(link.Url);
+    if (isLoopback(URL.parse(link.Url)?.hostname ?? '') && !isLoopback(api.endpoint.hostname))
+      printNotice(
+        'It opens only on the server’s machine, until the operator sets console-listen and console-url.',
+      );
   });
 }
 

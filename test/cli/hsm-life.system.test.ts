@@ -47,6 +47,10 @@ test('a command reports missing input', async () => {
   const down = await commands.run(['info', '--hsm', '127.0.0.1:1', '--json']);
   assert.equal(down.code, 1);
   assert.match(down.stdout, /ECONNREFUSED/);
+  const elsewhere = await commands.run(['activate', '--password-file', 'admin.txt'], {
+    env: { LOCKHOLM_HSM: '127.0.0.1:1' },
+  });
+  assert.match(elsewhere.stderr, /only on the HSM’s own machine/);
   await commands.fails(2, /customerCA\.crt in the guide/, 'info', '--trust-anchor', 'nowhere');
 });
 

@@ -89,6 +89,11 @@ function nextStep({ code, message }: HsmError): string | undefined {
       'Nothing was sent to it. Pass --cluster-key: the fingerprint that activation printed, ' +
       'or that lockholm hsm info shows on the machine of the HSM.'
     );
+  if (code === 'unavailable' && message.includes('ECONNREFUSED 127.'))
+    return (
+      'This address works only on the HSM’s own machine. If you are on another, see docs/use/hsms-on-your-machine.md. ' +
+      byCode.unavailable
+    );
   if (message === NEEDS_TRUSTED_KEY)
     return 'To mark the wrapping key: lockholm hsm key set-attribute --filter attr.label=LABEL --name trusted --value true --user admin';
   if (message === UNWRAPPED_TO_STAY)
