@@ -85,14 +85,7 @@ before(
       .replace(' &\n', ' > bridge.log 2>&1 & echo $! > bridge.pid\n')
       .replace(/\/usr\/lib\S+client\.so/, clientModule())
       .replace('alice-password.txt', 'alice.txt')
-      .replaceAll(':8443', `:${port}`)
-      // Without root, nginx cannot write to the folders that it was built with.
-      .replace('access_log off;', (line) =>
-        ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].reduce(
-          (all, name) => `${all} ${name}_temp_path ${name};`,
-          line,
-        ),
-      );
+      .replaceAll(':8443', `:${port}`);
     shown = await run(page + DECRYPT_MAIL);
   },
   { timeout: 120_000 },
@@ -102,6 +95,17 @@ after(async () => {
   for (const name of ['nginx.pid', 'provider.pid', 'bridge.pid'])
     if (existsSync(files.path(name))) process.kill(Number(read(name)));
   await Promise.all([cluster.remove(), otherCluster.remove()]);
+});
+
+test('the password of the guides fits into a PIN of OpenSSL’s engine, and never replaces a saved one', async () => {
+  for (const guide of ['hsm', 'hsm-to-kms']) {
+    const line = shellBlocks(`docs/use/${guide}.md`)[0]?.split('\n')[0];
+    const create = () =>
+      run(`mkdir -p guide-${guide}; cd guide-${guide}; ${line} || true; cat alice-password.txt`);
+    const password = await create();
+    assert.match(`alice:${password}`, /^.{20,32}\n$/);
+    assert.equal(await create(), password);
+  }
 });
 
 test('the bridge prints what an application needs, and only its user can open the socket', () => {
