@@ -38,17 +38,19 @@ export const awsPage = (report: AwsReport): string =>
 ${notAwsNotes(report).map((note) => html`<p class="demo">${note}</p>`)}
 <h1>${QUESTION}</h1>
 <div class="two"><div class="answer ${report.level ?? 'not-known'}"><b>${answerWords(report)}</b><p>${answerReason(report)}</p>
-<p>This is what is technically possible. It does not say that AWS has done it, or would.</p></div>
-<div class="card"><h3>${report.findings.length > 0 ? 'Most important findings' : 'What would help'}</h3>${topFindings(report).map((each) => html`<p>${findingText(each, 2)}</p>`)}<p><b>Next:</b> ${nextStep(report)}</p></div></div>
+<p>This is what is technically possible. It does not say that AWS has done it, or would.</p>
+<p>A Region outside the US does not change the answer: see <a href="#law">what the law says</a>.</p>
+<p>No choice of key on AWS makes it "No". Only encrypting before AWS sees the data does: see <a href="#remedies">what you can do</a>.</p></div>
+<div class="card"><h3>${report.findings.length > 0 ? 'Most important findings' : 'What would help'}</h3>${topFindings(report).map((each) => html`<p><b>${findingRows[each.kind].title}:</b> ${findingText(each, 2)}</p>`)}<p><b>Next:</b> ${nextStep(report)}</p></div></div>
 ${report.gaps.length > 0 ? html`<p class="soft">This report is incomplete: see <a href="#gaps">what was not examined</a>.</p>` : ''}
 ${report.resources.length > 0 ? [picture(report), protectionTable(report)] : ''}
 <h2>Findings, most important first</h2>
 ${findingKinds.map((kind) => findingsOfKind(report, kind))}
-<h2>What you can do</h2><div class="two">${report.remedies.map(remedyCard)}</div>
+<h2 id="remedies">What you can do</h2><div class="two">${report.remedies.map(remedyCard)}</div>
 <p class="soft">${priceNote} What AWS could read before a change stays read.</p>
 ${gapsSection(report)}
 <h2>What AWS states</h2><p class="soft">This report cannot check these statements.</p>${datedFacts(report.statements)}
-<h2>What the law says</h2><p class="soft">${lawNote} The answers say what is possible, not what is lawful or likely.</p>${datedFacts(report.law)}
+<h2 id="law">What the law says</h2><p class="soft">${lawNote} The answers say what is possible, not what is lawful or likely.</p>${datedFacts(report.law)}
 <h2>Every resource and key</h2>${lists(report)}
 </main></body></html>
 `.toString();
