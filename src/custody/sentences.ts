@@ -135,7 +135,8 @@ function factWords(fact: Fact): string {
     case 'reachable':
       return `everybody can reach ${process}`;
     case 'keeper':
-      return `${who} has ${thing(fact.secret)}`;
+      // The undeclared keeper is named after the seal, so its name would only repeat the fact.
+      return `${fact.party === 'keeper' ? 'one of the operator’s people' : who} has ${thing(fact.secret)}`;
     case 'share':
       return isApprovable(fact.secret)
         ? `${who} may sign a request`

@@ -33,6 +33,12 @@ test('an answer warns that the log cannot be confirmed', async () => {
   assert.match(warnings.join(), /cannot sign a checkpoint/);
 });
 
+test('a question about the US is not answered as one about "us"', async () => {
+  const { KeyId } = (await kms.call('CreateKey')).KeyMetadata;
+  for (const who of ['US', 'the US', 'USA'])
+    await assert.rejects(reporterOf(kms).ask(who, KeyId), /Did you mean "US government"\?/);
+});
+
 test('a withdrawn imported key is not advised to move to a key that the operator has', async () => {
   const { KeyId } = await emptyKey();
   await importInto(KeyId, randomBytes(32));

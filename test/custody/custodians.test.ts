@@ -70,6 +70,19 @@ test('an authority over staff can compel a quorum, unless the custodians are und
   assert.equal(await useBy({ declared: [...declared, ...abroad] }), 'needs');
 });
 
+test('advice does not promise that your own HSMs stop a government that can compel a quorum', async () => {
+  const declared = [
+    ...commandOnly,
+    declare('provider', { party: 'root', host: HOST }),
+    ...['staff', 'root', 'service-account', 'keeper', 'build', 'tenant'].map((party) =>
+      declare('law', { party, law: 'CH' }),
+    ),
+  ];
+  const { level: now, next } = await ask('US government', { declared });
+  assert.equal(now, 'for-now');
+  assert.match(next, /^Move this server to your own machine/);
+});
+
 test('the report names older backups, delayed notice and overdue reviews', async () => {
   await setRules({ maxNoticeDelayDays: 90 });
   const action = { statement: { id: 'late', rules: 'a' }, accounts: 'all', time: established - 31 * DAY_MS };

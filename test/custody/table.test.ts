@@ -136,7 +136,7 @@ test('a path lists each rule, and each fact with its basis', () => {
   assert.deepEqual(rules, ['5', '7', '10', '10']);
   assert.ok(
     lines.some((line) =>
-      /keeps the server’s seal has the seal\. \(declared by the operator, 2026-11-01/.test(line),
+      /One of the operator’s people has the seal\. \(declared by the operator, 2026-11-01/.test(line),
     ),
   );
   assert.ok(

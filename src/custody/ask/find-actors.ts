@@ -196,7 +196,10 @@ function unknownActor(who: string, all: readonly Actor[]): SubjectError {
   const names = [...new Set([...all.map(actorWords), partyWords('host-provider')])];
   // Short names get no suggestion, because changing two letters gives an unrelated name.
   const [near] = who.length < 4 ? [] : nearest(normalizeName(who), names.map(normalizeName));
-  const best = names.find((name) => normalizeName(name) === near)?.replace(/^(?:an?|the) /, '');
+  const law = parseLaw(normalizeName(who));
+  const best = law
+    ? `${law} government`
+    : names.find((name) => normalizeName(name) === near)?.replace(/^(?:an?|the) /, '');
   if (best !== undefined)
     return new SubjectError(
       `nobody here is called ${JSON.stringify(who)}. Did you mean ${JSON.stringify(best)}?`,

@@ -242,6 +242,7 @@ const underNewKey =
     const key: KeyHistory = {
       nameInFacts: NEW_KEY,
       account: found.account,
+      isSupposed: true,
       materials: [way.material(found.account, Date.parse(at))],
     };
     const subject = 'key' in found.subject ? { key: key.nameInFacts } : found.subject;

@@ -89,7 +89,8 @@ export const partyNames: Readonly<Record<PartyKind | JointKind, PartyNames>> = {
   ),
   build: defineNames('whoever releases the software', 'releases the software', 'software vendor', 'vendor'),
   network: defineNames('whoever is on the network', 'network', 'eavesdropper', 'internet provider'),
-  tenant: defineNames('you', 'owner of the keys', 'we', 'us', 'me', 'tenant', 'customer'),
+  // Names ignore case, so "us" would take a question about the US for one about you.
+  tenant: defineNames('you', 'owner of the keys', 'we', 'me', 'tenant', 'customer'),
   'hsm-administrator': defineNames('your HSM administrator', 'HSM administrator', 'hsm administrator'),
   'crypto-user': defineNames('your HSM users', 'HSM user', 'hsm user', 'crypto user'),
   'root-credential': defineNames('your root access key', 'root access key', 'root access key'),
