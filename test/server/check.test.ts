@@ -22,5 +22,6 @@ test('a file that only root can read is a problem', {
   const settings = loadSettings({ flags: { data }, env, cwd: folder.path });
   assert.match((await findStartProblems(settings)).join(), /user cannot read .*\/key\..*chown 65534/);
   chownSync(key, NOBODY, NOBODY);
-  assert.deepEqual(await findStartProblems(settings), []);
+  // The file is empty, which is now the only problem.
+  assert.match((await findStartProblems(settings)).join('\n'), /^\S+ is damaged.*$/);
 });
