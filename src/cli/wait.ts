@@ -40,20 +40,21 @@ export function registerWait(program: Command, settingsFor: (flags: Flags) => Li
     .addOption(new Option('--endpoint <url>').hideHelp())
     .option('--timeout <seconds>', 'fail if the server is not ready by then', '60');
   // `data` gets a default before the action runs, so the action cannot see whether the flag was given.
-  let hasData = false;
-  command.on('option:data', () => {
-    hasData = true;
-  });
+  let namesServer = false;
+  for (const flag of ['data', 'config'])
+    command.on(`option:${flag}`, () => {
+      namesServer = true;
+    });
   addProfileOptions(addServerOptions(command)).action(async (options: Options) => {
     const { listen, tls, tlsCert } = settingsFor(givenFlags(command));
     const configured = `${tls === 'off' && tlsCert === null ? 'http' : 'https'}://${addressText(listen)}`;
-    const Endpoint = await untilReady({ endpointUrl: options.endpoint, ...options }, configured, hasData);
+    const Endpoint = await untilReady({ endpointUrl: options.endpoint, ...options }, configured, namesServer);
     if (options.json) printJson({ Endpoint });
   });
 }
 
 /** Returns the server's URL. It is looked up for each attempt, because a starting server has yet to write it. */
-async function untilReady(options: Options, configured: string, hasData: boolean): Promise<string> {
+async function untilReady(options: Options, configured: string, namesServer: boolean): Promise<string> {
   const { env } = process;
   const seconds = Number(options.timeout);
   if (!(seconds > 0)) throw new Failure('--timeout takes a number of seconds.', EXIT_USAGE);
@@ -62,7 +63,7 @@ async function untilReady(options: Options, configured: string, hasData: boolean
   // The user's default profile may be that of another service.
   const hasProfile = Boolean(options.profile || env.AWS_PROFILE || env.AWS_CONFIG_FILE);
   // A restored folder has no `config`, and the settings and the environment still point at the old server.
-  const usesSocket = hasData && !options.endpointUrl && !options.profile;
+  const usesSocket = namesServer && !options.endpointUrl && !options.profile;
   const hasOwnConfig = resolvePath(env.AWS_CONFIG_FILE ?? '') === resolvePath(options.data, 'config');
   const isForFolder = !given && (!hasProfile || hasOwnConfig);
   let endpoint = usesSocket ? options.data : given || configured;

@@ -56,7 +56,7 @@ export function unitText({ layout, settings }: Site): string {
     Documentation: quote(`file://${encodeURI(join(programFolder, '..', 'docs/operate/production.md'))}`),
     After: 'network-online.target remote-fs.target',
     // `systemctl start` returns when the next command can work. A sealed server must keep running, so a timeout is ignored.
-    ExecStart: `${run('serve')}\nExecStartPost=-${run(`admin wait --data ${quoteArgument(settings.data)}`)}`,
+    ExecStart: `${run('serve')}\nExecStartPost=-${run('admin wait')}`,
     ExecReload: run('admin reload'),
     // A disk or a database may be late after a reboot. Without a pause, systemd gives up after five attempts.
     Restart: 'on-failure\nRestartSec=5',

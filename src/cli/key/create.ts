@@ -43,7 +43,9 @@ async function originOf(api: ApiClient, { keyStore, externalKey }: Options): Pro
   const external = keyStore === undefined ? undefined : await findExternalStore(api, keyStore);
   if ((external === undefined) !== (externalKey === undefined))
     throw new Failure(
-      '--external-key and the --key-store of an external key store need each other.',
+      keyStore !== undefined && external === undefined
+        ? `--external-key needs an external key store, and none is called ${keyStore}.`
+        : '--external-key and the --key-store of an external key store need each other.',
       EXIT_USAGE,
     );
   if (external !== undefined)
