@@ -15,6 +15,8 @@ const concurrency = 2 * availableParallelism();
 const POSIX_PROGRAMS = ['sh', 'chmod', 'mkfifo', 'ps'];
 
 const isSystemTest = (file) => file.endsWith('.system.test.ts');
+const isPlatformTest = (file) => file.endsWith('.platform.test.ts');
+const TIERS = ['--system', '--platforms'];
 
 function findFiles(pattern) {
   const files = globSync(pattern).sort();
@@ -29,9 +31,10 @@ function select(args) {
   const all = findFiles('test/**/*.test.ts');
   const system = all.filter(isSystemTest);
   if (args.includes('--system')) return { name: 'system', files: system, note: '' };
+  if (args.includes('--platforms')) return { name: 'platforms', files: all.filter(isPlatformTest), note: '' };
   const areas = [...Map.groupBy(system, dirname)].map(([folder, { length }]) => `  ${folder}: ${length}\n`);
-  const note = `Left out: ${system.length} files of system tests. Run them with: npm run test:system\n${areas.join('')}\n`;
-  return { name: 'test', files: all.filter((file) => !isSystemTest(file)), note };
+  const note = `Left out: ${system.length} files of system tests. Run them with: npm run test:system\n${areas.join('')}Also left out: the image, the chart and the units. Run them with: npm run test:platforms\n\n`;
+  return { name: 'test', files: all.filter((file) => !isSystemTest(file) && !isPlatformTest(file)), note };
 }
 
 /** Calls `body` with a PATH on which a test that needs another program fails, even if this machine has it. */
@@ -54,10 +57,11 @@ await main(async () => {
   const { name, files, note } = select(args);
   const options = [
     '--test',
-    `--test-concurrency=${concurrency}`,
+    // Each test of a platform runs whole machines or a cluster, and they share one build of the package.
+    `--test-concurrency=${files.some(isPlatformTest) ? 1 : concurrency}`,
     '--test-reporter=./tools/test-reporter.mjs',
     `--test-timeout=${TIMEOUT_MS}`,
-    ...args.filter((arg) => arg.startsWith('--') && arg !== '--system'),
+    ...args.filter((arg) => arg.startsWith('--') && !TIERS.includes(arg)),
   ];
   if (files.some((file) => isSystemTest(file) && file.includes('test/console/'))) await ensureConsoleBuilt();
   const cache = inRoot('test', '.cache');
@@ -68,6 +72,7 @@ await main(async () => {
     TEST_NOTE: note,
   };
   const runTests = (more) => run(pinnedNode, [...options, ...files], { env: { ...env, ...more } });
-  const { code } = await (files.some(isSystemTest) ? withTestClients(runTests) : withOnlyNode(runTests));
+  const needsPrograms = files.some((file) => isSystemTest(file) || isPlatformTest(file));
+  const { code } = await (needsPrograms ? withTestClients(runTests) : withOnlyNode(runTests));
   process.exitCode = code;
 });

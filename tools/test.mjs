@@ -2,7 +2,8 @@
  * Installs what the tests need, and runs them. It works on a fresh clone.
  *   npm test                            the tests that need only Node
  *   npm run test:system                 the system tests, `*.system.test.ts`
- *   npm test -- 'test/kms/*.test.ts'    the named files, of either tier
+ *   npm run test:platforms              the image, the chart and the units, `*.platform.test.ts`
+ *   npm test -- 'test/kms/*.test.ts'    the named files, of any tier
  * Options of `node --test` are passed on, in the form `--test-name-pattern=grant`.
  */
 import { existsSync } from 'node:fs';

@@ -15,13 +15,15 @@ export interface RunOptions {
   readonly cwd?: string;
   /** On standard input, which else is empty. */
   readonly input?: string;
+  /** The main file of another release. */
+  readonly program?: string;
 }
 
 export async function lockholm(
   args: readonly string[],
-  { env, cwd, input }: RunOptions = {},
+  { env, cwd, input, program = lockholmMain }: RunOptions = {},
 ): Promise<Outcome> {
-  const child = spawn(process.execPath, [lockholmMain, ...args], {
+  const child = spawn(process.execPath, [program, ...args], {
     env: { ...programEnvironment, ...env },
     stdio: [input === undefined ? 'ignore' : 'pipe', 'pipe', 'pipe'],
     ...(cwd === undefined ? {} : { cwd }),

@@ -1,36 +1,40 @@
-/** Makes the file system of a Debian release from its packages, as the base images of containers are made. */
+/** Makes the root folder of a Debian system from its packages, as the base images of containers are made. */
 import { execFile } from 'node:child_process';
-import { existsSync, mkdirSync, readdirSync } from 'node:fs';
+import { hash } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { mkdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 
-const execute = promisify(execFile);
-const MAX_OUTPUT = 64 * 1024 ** 2;
+const RELEASE = 'trixie';
+const cache = join(import.meta.dirname, '..', '.cache', 'debian');
 
-/** Root rights, and a Debian with its package sources. */
-export const canMakeDebian =
-  process.getuid?.() === 0 && existsSync('/usr/bin/apt-get') && existsSync('/usr/share/keyrings');
+/** Manuals and translations would only take time to unpack. */
+const DPKG_OPTIONS = ['force-unsafe-io', 'path-exclude=/usr/share/man/*', 'path-exclude=/usr/share/locale/*'];
 
-/** Nothing of the machine's own packages changes. `work`: a folder for the tools. */
-export const debianIn =
-  (work: string) =>
-  async (release: string, root: string): Promise<void> => {
-    const tools = join(work, 'tools');
-    for (const folder of ['lists/partial', 'cache/archives/partial'])
-      mkdirSync(join(tools, folder), { recursive: true });
-    const own = ['-o', `Dir::State::Lists=${tools}/lists`, '-o', `Dir::Cache=${tools}/cache`];
-    const apt = (...args: readonly string[]) => execute('apt-get', [...own, '-q', ...args], { cwd: tools });
-    await apt('update');
-    await apt('-o', 'APT::Sandbox::User=root', 'download', 'mmdebstrap');
-    const archive = readdirSync(tools).find((name) => name.endsWith('.deb')) ?? '';
-    await execute('dpkg-deb', ['-x', archive, '.'], { cwd: tools });
-    const options = [
-      '--variant=minbase',
-      '--mode=root',
-      '--dpkgopt=force-unsafe-io',
-      '--skip=cleanup/reproducible',
-    ];
-    await execute('perl', [join(tools, 'usr/bin/mmdebstrap'), ...options, release, root], {
-      maxBuffer: MAX_OUTPUT,
+/**
+ * Returns the path of a minimal Debian with `packages` added. It is made once, and shared by all tests, which must
+ * not change it. This needs root and `mmdebstrap`.
+ */
+export async function debianRoot(packages: readonly string[] = []): Promise<string> {
+  const folder = join(cache, `${RELEASE}-${hash('sha256', packages.join()).slice(0, 8)}`);
+  if (existsSync(folder)) return folder;
+  await mkdir(cache, { recursive: true });
+  const partial = `${folder}.${process.pid}`;
+  const options = [
+    '--variant=minbase',
+    '--mode=root',
+    ...DPKG_OPTIONS.map((option) => `--dpkgopt=${option}`),
+    ...packages.map((name) => `--include=${name}`),
+  ];
+  try {
+    // With a mount namespace of its own, an interrupted run leaves nothing mounted.
+    await promisify(execFile)('unshare', ['--mount', 'mmdebstrap', ...options, RELEASE, partial], {
+      maxBuffer: 1 << 26,
     });
-  };
+    if (!existsSync(folder)) await rename(partial, folder);
+  } finally {
+    await rm(partial, { recursive: true, force: true });
+  }
+  return folder;
+}

@@ -19,16 +19,17 @@ export interface HsmMachine {
   kill(): Promise<void>;
 }
 
-/** `data` may be the folder of an earlier process. */
+/** `data` may be the folder of an earlier process, and `program` the main file of another release. */
 export async function startHsmMachine(
   data: string,
   listen = 'localhost:0',
   args: readonly string[] = [],
   env: Readonly<Record<string, string>> = {},
+  program = lockholmMain,
 ): Promise<HsmMachine> {
   const child = spawn(
     process.execPath,
-    [lockholmMain, 'hsm', 'host', '--data', data, '--listen', listen, ...args],
+    [program, 'hsm', 'host', '--data', data, '--listen', listen, ...args],
     {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: { ...programEnvironment, ...env },

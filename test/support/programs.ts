@@ -63,16 +63,21 @@ const sources = {
     conda: 'go-nocgo>=1.24',
     accepts: (file) => Number(/go1\.(\d+)/.exec(`${spawnSync(file, ['version']).stdout}`)?.[1]) >= 21,
   },
+  ip: { command: 'apt-get install iproute2' },
   litewitness: {
     command: 'install Go, then npm run test:system',
     go: 'filippo.io/torchwood/cmd/litewitness@v0.6.1',
   },
+  losetup: { command: 'apt-get install mount' },
+  'mkfs.ext4': { command: 'apt-get install e2fsprogs' },
+  mmdebstrap: { command: 'apt-get install mmdebstrap' },
   moto: {
     command: 'apt-get install python3 python3-venv, then npm run test:system',
     requirements: 'test/custody/aws/requirements.txt',
   },
   nbdcopy: { command: 'apt-get install libnbd-bin' },
   nginx: { command: 'apt-get install nginx-light', file: '/usr/sbin/nginx' },
+  nsenter: { command: 'apt-get install util-linux' },
   openssl: { command: 'apt-get install openssl', conda: 'openssl' },
   pgbouncer: { command: 'apt-get install pgbouncer', file: '/usr/sbin/pgbouncer' },
   /** Debian 12's 0.24 lacks mechanisms. It prints no version, so a command that came with 0.25 tells them apart. */
@@ -107,6 +112,7 @@ const sources = {
   'ssh-agent': { command: 'apt-get install openssh-client', conda: 'openssh' },
   'ssh-keygen': { command: 'apt-get install openssh-client', conda: 'openssh' },
   'systemd-analyze': { command: 'apt-get install systemd' },
+  'systemd-nspawn': { command: 'apt-get install systemd-container' },
   'systemd-socket-activate': { command: 'apt-get install systemd' },
   swtpm: { command: 'apt-get install swtpm' },
   tar: { command: 'apt-get install tar', conda: 'tar' },
@@ -138,6 +144,14 @@ export function skipWithout(...programs: readonly Program[]): string | false {
     .join('; ');
   if (reason !== '' && process.env.TEST_REQUIRE_PROGRAMS) throw new Error(`This test ${reason}`);
   return reason !== '' && reason;
+}
+
+/** Like `skipWithout`, for a test that creates namespaces, mounts or containers. */
+export function skipWithoutRoot(): string | false {
+  if (process.getuid?.() === 0) return false;
+  const reason = 'needs root: sudo --preserve-env=PATH npm run test:platforms';
+  if (process.env.TEST_REQUIRE_PROGRAMS) throw new Error(`This test ${reason}`);
+  return reason;
 }
 
 /** Like `skipWithout`, for a whole file. Await it after the imports: if a program is missing, the file ends there. */
