@@ -1,5 +1,6 @@
 /** Shared parts of the commands that perform a whole task through the public APIs (docs/internals/decisions/task-commands.md). */
 import { hash } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
@@ -93,11 +94,11 @@ export interface TaskResult {
   readonly subject: string;
 }
 
-/** Prints the result, and its custody answer. The task is done, so a failure to get the answer is only reported. */
+/** Prints the result, and one line about its custody. The task is done, so a failure to get the answer is only reported. */
 export async function finishTask(options: TaskOptions, result: TaskResult): Promise<void> {
   if (options.json) printJson(result.data);
   else {
-    print(`${result.text}\n`);
+    print(result.text);
     await printCustody(options, result.subject).catch((error: unknown) =>
       printNotice(`The custody answer is not available: ${messageOf(error)}`),
     );
@@ -107,5 +108,8 @@ export async function finishTask(options: TaskOptions, result: TaskResult): Prom
 /** With an endpoint, the report is requested as the tenant, from the server that the task has called. */
 async function printCustody(options: TaskOptions, subject: string): Promise<void> {
   const endpointUrl = (await loadProfile(options)).endpoint.origin;
-  await (await import('./custody/report.ts')).printAnswers({ ...options, endpointUrl }, subject);
+  const asTenant = { ...options, endpointUrl };
+  // Without a profile, the printed command would ask the server of the data folder, which a tenant does not have.
+  const target = options.profile !== undefined || existsSync(options.data) ? options : asTenant;
+  await (await import('./custody/report.ts')).printSummary(asTenant, subject, target);
 }

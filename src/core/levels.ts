@@ -3,7 +3,7 @@
  * command line, the console and the reports all use them.
  */
 
-import type { EncryptionWay, Level } from './shapes/lockholm.ts';
+import type { CompareEncryptionResponse, EncryptionWay, Level } from './shapes/lockholm.ts';
 
 export type { Level };
 
@@ -110,6 +110,19 @@ export const assumptions: readonly string[] = [
   'A government that breaks in counts as an intruder.',
   'The answers say what is possible, not what is lawful.',
 ];
+
+/** Explains why HSMs on the server get the same answer as an exported key, unlike in the usual teaching. */
+export const WHY_HSMS_DO_NOT_HELP =
+  'AWS states that it cannot take keys out of CloudHSM’s hardware, which makes a key store better than an exported key there. Lockholm’s HSMs are software, so whoever controls their machine can take the keys, and whoever controls the server can use any connected key store.';
+
+/**
+ * Returns the column of a comparison whose next step is shown first: one that can read data under the default key, and
+ * a government if there is one. Its step is the way that the conclusion names.
+ */
+export function firstConcern({ Parties, Ways: [first] }: CompareEncryptionResponse): number {
+  const open = Parties.flatMap((_, column) => (isSafe(first?.Ratings[column]?.Level ?? 'no') ? [] : column));
+  return open.find((column) => Parties[column]?.Actor.startsWith('authority:')) ?? open[0] ?? 0;
+}
 
 /** Joins the parts of an answer into one or two paragraphs. `after` is the answer that the next step promises. */
 export function answerParagraphs(

@@ -1,6 +1,6 @@
-/** The sentence that describes the set-up of a server, for the console, the command line and the reports. */
+/** The words for the set-up of a server, which the console, the command line and the reports share. */
 import { type Law, lawAdjective, lawName } from './laws.ts';
-import type { MachineOwner, RunBy, SetUp } from './shapes/lockholm.ts';
+import type { SetUp } from './shapes/lockholm.ts';
 
 const lawWords = (law: Law): string => {
   const adjective = lawAdjective(law);
@@ -22,19 +22,38 @@ export function providerLaws({ RunBy, Machine, OperatorLaws, HostLaws }: SetUp):
 export const hasProvider = ({ RunBy, Machine }: SetUp): boolean =>
   RunBy === 'provider' || Machine === 'rented';
 
-export const runnerWords: Record<RunBy, string> = {
-  provider: 'A provider runs this server',
-  you: 'We run this server',
-};
+/** Whether the operator has declared nothing, so that the provider is only an assumption. */
+export const isUndeclared = ({ RunBy, Machine, OperatorLaws }: SetUp): boolean =>
+  RunBy === 'provider' && Machine === 'undeclared' && OperatorLaws.length === 0;
 
-export const machineWords = ({ RunBy, Host }: SetUp): Record<MachineOwner, string> => ({
-  own: RunBy === 'you' ? 'our own machine' : 'its own machine',
-  rented: Host ? `a machine of ${Host}` : 'a rented machine',
-  undeclared: 'an undeclared machine',
-});
+/** Whether the account's owner runs the server on a machine of its own. */
+export const isOnYourMachine = ({ RunBy, Machine }: SetUp): boolean => RunBy === 'you' && Machine === 'own';
 
-/** Returns the sentence as text. */
+/** Describes the set-up, and marks as an assumption what is not declared. */
 export function setUpWords(setUp: SetUp): string {
-  const under = hasProvider(setUp) ? ` under ${lawsWords(providerLaws(setUp))}` : '';
-  return `${runnerWords[setUp.RunBy]} on ${machineWords(setUp)[setUp.Machine]}${under}, and we are under ${lawsWords(setUp.YourLaws)}.`;
+  const { RunBy, Machine, Host, YourLaws } = setUp;
+  const under = (who: string, laws: readonly string[]) =>
+    laws.length > 0 ? `${who} under ${lawsWords(laws)}.` : `${who} assumed to be under every country’s law.`;
+  const runner = RunBy === 'you' ? 'You run this server' : 'A provider runs this server';
+  const machine = {
+    own: RunBy === 'you' ? ' on your own machine' : ' on its own machine',
+    rented: Host ? ` on a machine of ${Host}` : ' on a rented machine',
+    undeclared: ', on a machine that is assumed to be rented',
+  }[Machine];
+  if (isUndeclared(setUp))
+    return `A provider under every country’s law is assumed to run this server. ${under('You are', YourLaws)}`;
+  const provider = hasProvider(setUp) ? [under('The provider is', providerLaws(setUp))] : [];
+  return [`${runner}${machine}.`, ...provider, under('You are', YourLaws)].join(' ');
+}
+
+/**
+ * Returns what an answer about the provider or a government assumes although the reader may know better, and how to
+ * correct it. Returns undefined if the set-up is declared.
+ */
+export function setUpAssumption(setUp: SetUp): string | undefined {
+  if (isUndeclared(setUp))
+    return 'This assumes that a provider runs the server. If you run it, say so with lockholm custody declare.';
+  return setUp.RunBy === 'you' && setUp.Machine === 'undeclared'
+    ? 'This assumes that the machine is rented. If it is yours, say so with lockholm custody declare.'
+    : undefined;
 }

@@ -1,14 +1,14 @@
 /** Converts the set-up of set-up.ts to and from its form in the API. The operator's is that of the first account. */
 
 import { validationError } from '../core/errors.ts';
-import { FIRST_ACCOUNT } from '../core/ids.ts';
+import { type AccountId, FIRST_ACCOUNT } from '../core/ids.ts';
 import { type Law, parseLaw, unknownLaw } from '../core/laws.ts';
 import type { SetUp } from '../core/shapes/lockholm.ts';
 import type { ReporterParts } from './report/parts.ts';
 import { setUpOf, supposeSetUp } from './set-up.ts';
 
-export async function declaredSetUp(sources: ReporterParts): Promise<SetUp> {
-  const { runBy, operatorLaws, machine, yourLaws } = await setUpOf(sources, sources.viewer ?? FIRST_ACCOUNT);
+export async function declaredSetUp(sources: ReporterParts, account: AccountId): Promise<SetUp> {
+  const { runBy, operatorLaws, machine, yourLaws } = await setUpOf(sources, account);
   const host =
     typeof machine === 'string'
       ? { Machine: machine, HostLaws: [] }

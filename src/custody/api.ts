@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { validationError } from '../core/errors.ts';
 import type { Path } from '../core/shapes/lockholm.ts';
 import type { CustodyApi } from '../services/lockholm/index.ts';
-import { declaredSetUp, withSetUp } from './api-set-up.ts';
+import { withSetUp } from './api-set-up.ts';
 import { compareEncryption, toApiRating } from './compare.ts';
 import { TooManyWays } from './evaluate/fixpoint.ts';
 import { SubjectError } from './report/found-subject.ts';
@@ -40,6 +40,7 @@ export function custodyApi(sources: ReporterParts, reporter: Reporter): SharedAp
         ...toApiRating(found),
         Because: found.because,
         Noticed: found.noticed,
+        Assumed: found.assumed,
         Next: found.next,
         After: found.after && toApiRating(found.after),
         Way: found.way,
@@ -57,7 +58,7 @@ export function custodyApi(sources: ReporterParts, reporter: Reporter): SharedAp
         refuseUnknown,
       );
       const Supposed = [...(SetUp ? [OTHER_SET_UP] : []), ...comparison.Supposed];
-      return { ...comparison, Supposed, SetUp: SetUp ?? (await declaredSetUp(sources)) };
+      return { ...comparison, Supposed, SetUp: SetUp ?? comparison.SetUp };
     },
 
     async ExplainCustody({ Subject, Actor, Question, Stopped = false }) {

@@ -2,11 +2,13 @@
 
 import { FIRST_ACCOUNT } from '../core/ids.ts';
 import { isSafe, isYes, type Level } from '../core/levels.ts';
+import { isUndeclared } from '../core/set-up-words.ts';
 import {
   type Rating as ApiRating,
   type CompareEncryptionResponse,
   partyGroupValues,
   type Reader,
+  type WayId,
   wayIdValues,
 } from '../core/shapes/lockholm.ts';
 import { Ladder } from './ask/ladder.ts';
@@ -18,13 +20,14 @@ import { prices } from './cost/prices.ts';
 import { collectEvidence } from './report/evidence.ts';
 import type { ReporterParts } from './report/parts.ts';
 import type { RatedParty, Rating } from './report/report.ts';
+import { type Audience, audienceOf, describeWay } from './way-words.ts';
 import { wayName, waySubject, ways } from './ways.ts';
 
 const SUPPOSED = [
   'Each key is new, and only your own account may use it. You have the only other copy of a key that you bring.',
   'HSMs are unlocked, and their secrets were never saved on the machine of the server or of the HSMs.',
-  'A party with no declared law is under every law.',
-  `Prices are AWS’s list prices of ${prices.key.read} for us-east-1, without requests, storage and your own hardware. An export also costs $${(EXPORT_HOURS * prices.hsm.usd).toFixed(2)} once.`,
+  'Whoever has no declared law is under every law.',
+  `Lockholm charges nothing. The prices are AWS’s list prices of ${prices.key.read} for us-east-1, without requests, storage and your own hardware. An export also costs $${(EXPORT_HOURS * prices.hsm.usd).toFixed(2)} once.`,
 ];
 
 export const toApiRating = ({ level, answer, how }: Rating): ApiRating => ({
@@ -48,9 +51,7 @@ interface Column extends RatedParty {
 }
 
 /** The operator's comparison is that of the first account. */
-export async function compareEncryption(
-  sources: ReporterParts,
-): Promise<Omit<CompareEncryptionResponse, 'SetUp'>> {
+export async function compareEncryption(sources: ReporterParts): Promise<CompareEncryptionResponse> {
   const account = sources.viewer ?? FIRST_ACCOUNT;
   const collector = await Collector.open(sources);
   const ladders = await Array.fromAsync(wayIdValues, async (id) => {
@@ -58,19 +59,24 @@ export async function compareEncryption(
     return new Ladder(await collectEvidence(sources, collector, found), found.subject);
   });
   const columns = columnsOf(ladders);
+  const audience = await audienceOf(sources, account, collector.machine);
   return {
     Account: account,
+    SetUp: audience.setUp,
     Parties: columns.map(({ actor, name, role }) => ({ Actor: actor, Name: name, Role: role })),
-    Ways: wayIdValues.map((id, row) => ({
-      Id: id,
-      Subject: wayName(id),
-      Name: ways[id].name,
-      About: ways[id].about,
-      Steps: ways[id].steps,
-      MonthlyCents: Math.round(ways[id].usd * 100),
-      Ratings: columns.flatMap(({ ratings }) => ratings[row] ?? []).map(toApiRating),
-    })),
-    Conclusion: conclusionOf(columns),
+    Ways: wayIdValues.map((id, row) => {
+      const { name, about, steps } = describeWay(id, audience);
+      return {
+        Id: id,
+        Subject: wayName(id),
+        Name: name,
+        About: about,
+        Steps: steps,
+        MonthlyCents: Math.round(ways[id].usd * 100),
+        Ratings: columns.flatMap(({ ratings }) => ratings[row] ?? []).map(toApiRating),
+      };
+    }),
+    Conclusion: conclusionOf(columns, audience),
     Supposed: SUPPOSED,
     Warnings: collector.warnings,
   };
@@ -96,7 +102,10 @@ function columnsOf(ladders: readonly Ladder[]): readonly Column[] {
 }
 
 /** Names the easiest way that keeps the provider and all governments out while the data is in use. */
-function conclusionOf(columns: readonly Column[]): string {
+function conclusionOf(columns: readonly Column[], audience: Audience): string {
+  if (isUndeclared(audience.setUp))
+    return 'Who runs this server is not declared yet. Until it is, the answers assume the worst: a provider runs it, and every government can order that provider.';
+  const nameOf = (id: WayId) => describeWay(id, audience).name;
   const asked = columns.filter(({ group }) => group === 'provider' || group === 'government');
   const firstWay = (holds: (level: Level) => boolean) =>
     wayIdValues.find(
@@ -108,11 +117,11 @@ function conclusionOf(columns: readonly Column[]): string {
   if (safe === undefined)
     return 'With this set-up, no way is known to keep the provider and governments out.';
   if (safe === wayIdValues[0])
-    return 'No provider or government can read your data without you, even if you only tick the box. HSMs help against intruders and thieves.';
+    return 'No provider or government can read your data without you, even if you only tick the box. What remains is an intruder or a thief.';
   const guard = safe === 'own-server' ? ', and guard that machine' : '';
   const partly =
     keepsKey && keepsKey !== safe
-      ? ` A smaller step, “${ways[keepsKey].name}”, keeps the key from them, but not the data.`
+      ? ` A smaller step, “${nameOf(keepsKey)}”, keeps the key from them, but not the data.`
       : '';
-  return `To keep the provider and governments from reading without you, choose “${ways[safe].name}”${guard}.${partly}`;
+  return `To keep the provider and governments from reading without you, choose “${nameOf(safe)}”${guard}.${partly}`;
 }

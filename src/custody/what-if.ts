@@ -164,33 +164,39 @@ function inOwnHsms(found: FoundSubject, now: number): FoundSubject {
   };
 }
 
-/** Says what was supposed, and which of the changes do not concern the subject. */
+/** Says what was supposed, and which of the changes do not concern the subject. They must fit beside an answer. */
 export function supposedSentences(
   whatIf: readonly WhatIf[],
-  { keys, disk }: FoundSubject,
+  { keys }: FoundSubject,
   { holdings }: Collected,
 ): readonly string[] {
   const isExported = keys.some(({ isSupposed, materials }) => isSupposed && materials[0]?.leftHsms.length);
-  const sentences: Readonly<Record<WhatIf, readonly string[]>> = {
+  const sentences: Readonly<Record<WhatIf, string>> = {
+    'own-hsms': 'The data has a new key, in HSMs on another machine of yours. Nobody kept an earlier copy.',
+    disconnected: holdings.some(({ cluster }) => cluster.store)
+      ? 'The key store is disconnected.'
+      : keys.some(({ externalStore }) => externalStore)
+        ? 'Disconnecting changes no answer: the server can reconnect.'
+        : 'Disconnecting changes nothing without a key store.',
+    exported: isExported ? 'The key is exported to KMS.' : 'Exporting changes nothing without HSMs.',
+  };
+  return Object.entries(sentences).flatMap(([name, text]) => (whatIf.includes(name as WhatIf) ? text : []));
+}
+
+/** Returns the details of what was supposed, which are shown with the proof. */
+export function supposedNotes(whatIf: readonly WhatIf[], { disk }: FoundSubject): readonly string[] {
+  const notes: Readonly<Record<WhatIf, readonly string[]>> = {
     'own-hsms': [
-      'The data is encrypted again under a new key, in HSMs on a machine that only you control. Their secrets are never on the server.',
+      'Only you control the machine of the supposed HSMs, and their secrets are never on the server.',
       disk
         ? 'Your earlier volumes, snapshots and their backups are erased, and the new volume is neither attached nor shared.'
         : 'All earlier copies and their backups are erased. Policies and grants stay as they are.',
       'Whoever can read the data today may have kept a copy. This answer does not cover such copies.',
     ],
     disconnected: [
-      holdings.some(({ cluster }) => cluster.store)
-        ? 'The key store is disconnected, and its HSMs have discarded the server’s password.'
-        : keys.some(({ externalStore }) => externalStore)
-          ? 'Disconnecting changes no answer: the server keeps the credential of an external key store, and one call connects it again.'
-          : 'Disconnecting changes nothing: its keys are not in a custom key store.',
+      'Disconnected HSMs have discarded the server’s password. The server keeps that of an external key store.',
     ],
-    exported: [
-      isExported
-        ? 'The key is exported from the HSMs and imported into KMS. A real custom key store does not allow that.'
-        : 'Exporting changes nothing: its keys are not in HSMs.',
-    ],
+    exported: ['A real custom key store does not allow an export to KMS.'],
   };
-  return Object.entries(sentences).flatMap(([name, all]) => (whatIf.includes(name as WhatIf) ? all : []));
+  return whatIf.flatMap((change) => notes[change]);
 }

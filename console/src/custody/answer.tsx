@@ -27,22 +27,26 @@ interface PanelProps extends AnswerProps {
   readonly about: string;
   /** A link or button below the path. */
   readonly action?: ReactNode;
+  /** Replaces the next step of an answer that rests on an assumed set-up. */
+  readonly onAssumption?: string;
 }
 
 /** The whole answer in at most 60 words. The commands of the next step appear on request. */
-export function AnswerPanel({ answer, tone = answer.Level, about, action }: PanelProps) {
-  const { Answer, Because, Noticed, Next, After, Supposed } = answer;
+export function AnswerPanel({ answer, tone = answer.Level, about, action, onAssumption }: PanelProps) {
+  const { Answer, Because, Noticed, Assumed, Supposed } = answer;
+  const { Next, After } = Assumed && onAssumption ? { Next: onAssumption, After: undefined } : answer;
   const [hasSteps, showSteps] = useState(false);
   return (
     <div className="panel">
       <div>
         <p className="small">
-          {Supposed.length > 0 && 'What if: '}
+          {Supposed.length > 0 ? 'What if: ' : Assumed && 'Assuming the worst: '}
           {about}
         </p>
         <p className="headline">
           <strong className={tone}>{Answer}.</strong> {Because} {Noticed}
         </p>
+        {Assumed && !onAssumption && <p>{Assumed}</p>}
         {action}
       </div>
       {Next !== '' && (
@@ -105,19 +109,24 @@ export function Proof({ answer: { Diagrams = [], Notes }, tone }: AnswerProps) {
 const withExports = (step: string) =>
   server.exports && step.startsWith('lockholm ') ? [server.exports, step] : [step];
 
-/** The server writes commands in lower case, and work by hand as sentences. */
+/** A step is a command in lower case, or a sentence that may end in a colon and a command. */
+function splitStep(step: string): readonly [sentence: string, command: string] {
+  if (!/^[A-Z]/.test(step)) return ['', step];
+  const at = step.search(/(?<=: )(?:lockholm |aws |--)/);
+  return at === -1 ? [step, ''] : [step.slice(0, at), step.slice(at)];
+}
+
 export const StepList = ({ steps }: { readonly steps: readonly string[] }) => (
   <ol className="advice">
-    {[...new Set(steps.flatMap(withExports))].map((step) => (
-      <li key={step}>
-        {/^[A-Z]/.test(step) ? (
-          step
-        ) : (
+    {[...new Set(steps.flatMap(withExports))].map(splitStep).map(([sentence, command]) => (
+      <li key={sentence + command}>
+        {sentence}
+        {command !== '' && (
           <CopyToClipboard
             variant="inline"
-            textToCopy={step}
-            textToDisplay={<code>{step}</code>}
-            copyButtonAriaLabel={`Copy ${step}`}
+            textToCopy={command}
+            textToDisplay={<code>{command}</code>}
+            copyButtonAriaLabel={`Copy ${command}`}
             copySuccessText="Copied"
             copyErrorText="The browser refused to copy"
           />

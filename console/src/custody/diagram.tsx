@@ -146,7 +146,7 @@ export function Steps({ diagram, withBasis }: { readonly diagram: Diagram; reado
     <ol className="steps">
       {stepsOf(diagram).map(({ Id, Label, Because, IsReached, CutBy }) => (
         <li key={Id}>
-          <strong>{Label}.</strong> {!IsReached && <em>Out of its own reach. </em>}
+          <strong>{Label}.</strong> {!IsReached && <em>They cannot do this alone. </em>}
           {Because.map(({ Text, Basis }) => (
             <span key={Text}>
               {capitalize(Text)} {withBasis && <span className="basis">({Basis}) </span>}

@@ -5,7 +5,7 @@ import type { WhatIf } from '../api/lockholm.ts';
 export const parents = [{ text: 'Your keys and data', path: '/custody' }];
 
 export const changes = {
-  'own-hsms': 'HSMs on my machine',
+  'own-hsms': 'HSMs on another machine of mine',
   disconnected: 'Key store disconnected',
   exported: 'Key exported to KMS',
   stopped: 'Server switched off',

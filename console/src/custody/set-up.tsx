@@ -1,67 +1,62 @@
-/** The set-up as one sentence. Changing a part asks "what if". Only the account's own law can be recorded here. */
+/** Asks who runs the server, where, and under which law. An answer is a "what if" until it is kept. */
+import FormField from '@cloudscape-design/components/form-field';
 import Select, { type SelectProps } from '@cloudscape-design/components/select';
+import { useState } from 'react';
 import { allLaws, lawName } from '../../../src/core/laws.ts';
-import {
-  hasProvider,
-  lawsWords,
-  machineWords,
-  providerLaws,
-  runnerWords,
-} from '../../../src/core/set-up-words.ts';
+import { hasProvider, isUndeclared, lawsWords, providerLaws } from '../../../src/core/set-up-words.ts';
 import type { SetUp } from '../api/lockholm.ts';
 
-const laws: readonly SelectProps.Option[] = [
-  { value: '', label: lawsWords([]) },
-  ...allLaws
-    .toSorted((a, b) => lawName(a).localeCompare(lawName(b)))
-    .map((law) => ({ value: law, label: lawsWords([law]), filteringTags: [lawName(law)] })),
-];
+const laws: readonly SelectProps.Option[] = allLaws
+  .toSorted((a, b) => lawName(a).localeCompare(lawName(b)))
+  .map((law) => ({ value: law, label: lawsWords([law]), filteringTags: [lawName(law)] }));
 
-interface SentenceProps {
+interface QuestionsProps {
   readonly setUp: SetUp;
   readonly onChange: (setUp: SetUp) => void;
 }
 
-export function SetUpSentence({ setUp, onChange }: SentenceProps) {
-  const { RunBy, Machine, YourLaws } = setUp;
+export function SetUpQuestions({ setUp, onChange }: QuestionsProps) {
+  const { RunBy, Machine, Host, YourLaws } = setUp;
+  // A set-up has a provider until it is told otherwise, so it does not show whether that was an answer.
+  const [hasRunner, setHasRunner] = useState(!isUndeclared(setUp));
   const theirs = providerLaws(setUp);
-  // The sentence has one choice for the laws of all companies.
+  // One question covers the laws of all companies.
   const change = (part: Partial<SetUp>, all = theirs) =>
     onChange({ ...setUp, OperatorLaws: all, HostLaws: all, ...part });
+  const isProviders = hasRunner && RunBy === 'provider';
   return (
     <fieldset className="set-up" aria-label="The set-up">
       <Choice
-        label="Who runs the server"
-        words={runnerWords}
-        value={RunBy}
-        onChange={(next) => change({ RunBy: next })}
+        label="Who runs this server?"
+        words={{ you: 'We do', provider: 'A provider' }}
+        value={hasRunner ? RunBy : undefined}
+        onChange={(next) => {
+          setHasRunner(true);
+          change({ RunBy: next });
+        }}
       />
-      on
       <Choice
-        label="Whose machine"
-        words={machineWords(setUp)}
-        value={Machine}
+        label="On whose machine?"
+        words={{ own: isProviders ? 'The provider’s own' : 'Our own', rented: Host ?? 'A rented one' }}
+        value={Machine === 'undeclared' ? undefined : Machine}
         onChange={(next) => change({ Machine: next })}
       />
-      {hasProvider(setUp) && (
-        <>
-          under
-          <LawChoice label="The provider’s law" value={theirs} onChange={(next) => change({}, next)} />
-        </>
-      )}
-      and we are under
       <LawChoice
-        label="Our law"
+        label="Which law are you under?"
         value={YourLaws}
         onChange={(next) => onChange({ ...setUp, YourLaws: next })}
       />
+      {hasRunner && hasProvider(setUp) && (
+        <LawChoice label="And the provider?" value={theirs} onChange={(next) => change({}, next)} />
+      )}
     </fieldset>
   );
 }
 
 interface ChoiceProps<Value> {
   readonly label: string;
-  readonly value: Value;
+  /** Undefined if the question is not answered. */
+  readonly value: Value | undefined;
   readonly onChange: (value: Value) => void;
 }
 
@@ -71,27 +66,27 @@ const Choice = <Value extends string>({
   value,
   onChange,
 }: ChoiceProps<Value> & { readonly words: Record<Value, string> }) => (
-  <Select
-    ariaLabel={label}
-    options={Object.entries<string>(words).map(([each, text]) => ({ value: each, label: text }))}
-    selectedOption={{ value, label: words[value] }}
-    onChange={({ detail }) => onChange(detail.selectedOption.value as Value)}
-  />
+  <FormField label={label}>
+    <Select
+      placeholder="Choose"
+      options={Object.entries<string>(words).map(([each, text]) => ({ value: each, label: text }))}
+      selectedOption={value === undefined ? null : { value, label: words[value] }}
+      onChange={({ detail }) => onChange(detail.selectedOption.value as Value)}
+    />
+  </FormField>
 );
 
-function LawChoice({ label, value, onChange }: ChoiceProps<readonly string[]>) {
-  const selected = { value: value.join(), label: lawsWords(value) };
-  return (
+const LawChoice = ({ label, value = [], onChange }: ChoiceProps<readonly string[]>) => (
+  <FormField label={label}>
     <Select
-      ariaLabel={label}
+      placeholder="Choose"
       filteringType="auto"
       filteringAriaLabel="Find a country"
+      filteringPlaceholder="Find a country"
       expandToViewport
       options={laws}
-      selectedOption={selected}
-      onChange={({ detail: { selectedOption } }) =>
-        onChange(selectedOption.value ? [selectedOption.value] : [])
-      }
+      selectedOption={value.length === 0 ? null : { value: value.join(), label: lawsWords(value) }}
+      onChange={({ detail: { selectedOption } }) => onChange([selectedOption.value ?? []].flat())}
     />
-  );
-}
+  </FormField>
+);

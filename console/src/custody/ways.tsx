@@ -13,7 +13,7 @@ const dollars = new Intl.NumberFormat('en', {
   trailingZeroDisplay: 'stripIfInteger',
 });
 
-export const PRICES = 'The fees are what AWS would charge for each way. Your own hardware costs extra.';
+export const PRICES = 'Lockholm charges nothing. The prices are what AWS would charge each month.';
 
 /** The page on which a way begins. The others begin with commands. */
 const starts: Readonly<Partial<Record<WayId, string>>> = {
@@ -44,7 +44,7 @@ export function WayTable({ comparison: { Parties, Ways }, choice }: WayTableProp
         <tr>
           <th scope="col">
             <strong>Way to encrypt</strong>
-            <Line text="for a new key" price="AWS’s monthly fee" />
+            <Line text="for a new key" price="a month" />
           </th>
           {Parties.map(({ Actor, Name, Role }, column) => (
             <th key={Actor} scope="col" className={look(column)}>
@@ -59,7 +59,7 @@ export function WayTable({ comparison: { Parties, Ways }, choice }: WayTableProp
           <tr key={way.Id}>
             <th scope="row">
               <strong>{choice ? <WayStart way={way} /> : way.Name}</strong>
-              <Line text={way.About} price={dollars.format(way.MonthlyCents / 100)} />
+              <Line text={way.About} price={`${dollars.format(way.MonthlyCents / 100)} on AWS`} />
               {!choice && (
                 <RowVerdicts
                   all={way.Ratings.map((rating, i) => ({ ...rating, Name: Parties[i]?.Name ?? '' }))}

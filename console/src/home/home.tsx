@@ -1,23 +1,20 @@
 /** The first screen: which way to encrypt keeps whom out, and why. */
-import Alert from '@cloudscape-design/components/alert';
 import Button from '@cloudscape-design/components/button';
 import Select from '@cloudscape-design/components/select';
-import SpaceBetween from '@cloudscape-design/components/space-between';
-import { useMutation } from '@tanstack/react-query';
 import { useRef, useState } from 'react';
-import { isSafe, rowSpanOf } from '../../../src/core/levels.ts';
+import { firstConcern, rowSpanOf, WHY_HSMS_DO_NOT_HELP } from '../../../src/core/levels.ts';
 import { isAccessDenied } from '../api/error.ts';
-import { type CompareEncryptionResponse, lockholm, type SetUp } from '../api/lockholm.ts';
-import { ErrorAlert } from '../components/error-alert.tsx';
+import type { CompareEncryptionResponse, SetUp } from '../api/lockholm.ts';
 import { LinkButton } from '../components/link.tsx';
 import { Loaded } from '../components/loaded.tsx';
 import { Page } from '../components/page.tsx';
 import { AnswerPanel, Proof } from '../custody/answer.tsx';
 import { useCustody } from '../custody/queries.ts';
 import { custodyPath } from '../custody/question.ts';
-import { SetUpSentence } from '../custody/set-up.tsx';
+import { SetUpQuestions } from '../custody/set-up.tsx';
 import { Assumptions, Legend, Warnings } from '../custody/verdict.tsx';
 import { type Cell, PRICES, WayTable } from '../custody/ways.tsx';
+import { KeepAnswers } from './keep-answers.tsx';
 import './home.css';
 
 const NOT_ALLOWED =
@@ -31,7 +28,7 @@ export default function HomePage() {
       description={isAccessDenied(declared.error) && NOT_ALLOWED}
     >
       <Loaded query={declared}>
-        {(found) => <FirstScreen declared={found} reload={declared.refetch} />}
+        {(found) => <FirstScreen declared={found} refetch={declared.refetch} />}
       </Loaded>
     </Page>
   );
@@ -39,69 +36,41 @@ export default function HomePage() {
 
 interface ScreenProps {
   readonly declared: CompareEncryptionResponse;
-  readonly reload: () => Promise<unknown>;
+  readonly refetch: () => Promise<unknown>;
 }
 
-function FirstScreen({ declared, reload }: ScreenProps) {
-  const [supposed, suppose] = useState<SetUp>();
-  const record = useMutation({
-    async mutationFn(Laws: readonly string[]) {
-      await lockholm.call('PutAccountLaw', { Laws });
-      await reload();
-      suppose(undefined);
-    },
-  });
-  const hasNewLaw = supposed !== undefined && supposed.YourLaws.join() !== declared.SetUp.YourLaws.join();
+function FirstScreen({ declared, refetch }: ScreenProps) {
+  const [answers, setAnswers] = useState<SetUp>();
+  // The questions remember which of them are answered, and start again with each round.
+  const [round, setRound] = useState(0);
+  async function reload(): Promise<void> {
+    await refetch();
+    setAnswers(undefined);
+    setRound(round + 1);
+  }
+  const shown = useCustody('CompareEncryption', { SetUp: answers });
   return (
     <div className="custody first-screen">
-      <SetUpSentence setUp={supposed ?? declared.SetUp} onChange={suppose} />
-      {record.error && <ErrorAlert error={record.error} />}
+      <SetUpQuestions key={round} setUp={answers ?? declared.SetUp} onChange={setAnswers} />
+      {answers && <KeepAnswers declared={declared} answers={answers} reload={reload} />}
       {declared.Warnings.length > 0 && <Warnings all={declared.Warnings} />}
-      {supposed && (
-        <Alert
-          action={
-            <SpaceBetween direction="horizontal" size="xs">
-              {hasNewLaw && (
-                <Button loading={record.isPending} onClick={() => record.mutate(supposed.YourLaws)}>
-                  Record our law
-                </Button>
-              )}
-              <Button onClick={() => suppose(undefined)}>Reset</Button>
-            </SpaceBetween>
-          }
-        >
-          <strong>What if: nothing has been changed.</strong> You can record your own law. The operator
-          declares the rest.
-        </Alert>
-      )}
-      {supposed ? (
-        <Supposed key={JSON.stringify(supposed)} setUp={supposed} />
-      ) : (
-        <Comparison key={JSON.stringify(declared.SetUp)} comparison={declared} />
-      )}
+      <p className="conclusion">{shown.data?.Conclusion}</p>
+      <Loaded query={shown}>
+        {(found) => <Comparison key={JSON.stringify(found.SetUp)} comparison={found} setUp={answers} />}
+      </Loaded>
     </div>
   );
 }
-
-const Supposed = ({ setUp }: { readonly setUp: SetUp }) => (
-  <Loaded query={useCustody('CompareEncryption', { SetUp: setUp })}>
-    {(found) => <Comparison comparison={found} setUp={setUp} />}
-  </Loaded>
-);
 
 function Comparison({
   comparison,
   setUp,
 }: {
   readonly comparison: CompareEncryptionResponse;
-  readonly setUp?: SetUp;
+  readonly setUp: SetUp | undefined;
 }) {
-  const { Parties, Ways, Conclusion } = comparison;
-  // The first answer is about a party that the conclusion advises against, so that both name the same way.
-  const government = Parties.findIndex(
-    ({ Actor }, column) => Actor.startsWith('authority:') && !isSafe(Ways[0]?.Ratings[column]?.Level ?? 'no'),
-  );
-  const [chosen, setChosen] = useState<Cell>({ row: 0, column: Math.max(government, 0) });
+  const { Parties, Ways } = comparison;
+  const [chosen, setChosen] = useState<Cell>({ row: 0, column: firstConcern(comparison) });
   const [shown, show] = useState<'path' | 'assumptions'>();
   const toggle = (part: typeof shown) => show(shown === part ? undefined : part);
   const panel = useRef<HTMLDivElement>(null);
@@ -117,10 +86,9 @@ function Comparison({
   const options = Parties.map(({ Name }, column) => ({ value: String(column), label: Name }));
   return (
     <>
-      <p className="conclusion">{Conclusion}</p>
       <div className="party-choice">
         <Select
-          ariaLabel="Party"
+          ariaLabel="Who could read it"
           inlineLabelText="Who"
           options={options}
           selectedOption={options[chosen.column] ?? null}
@@ -134,6 +102,7 @@ function Comparison({
             <AnswerPanel
               key={`${who} ${Subject}`}
               answer={answer}
+              onAssumption="Answer the questions at the top. Until then, this assumes the worst."
               about={`${name}, with “${way}”${others}`}
               action={
                 <Button variant="inline-link" ariaExpanded={shown === 'path'} onClick={() => toggle('path')}>
@@ -144,8 +113,13 @@ function Comparison({
           )}
         </Loaded>
       </div>
-      {shown === 'path' && asked.data && <Proof key={`${who} ${Subject}`} answer={asked.data} />}
+      {shown === 'path' && asked.data && (
+        <div className="path">
+          <Proof key={`${who} ${Subject}`} answer={asked.data} />
+        </div>
+      )}
       <Legend />
+      <p className="small">{WHY_HSMS_DO_NOT_HELP}</p>
       <footer>
         <span className="small">{PRICES}</span>
         <Button
@@ -157,7 +131,7 @@ function Comparison({
         </Button>
         {setUp === undefined && (
           <LinkButton variant="inline-link" to={custodyPath({ subject: Subject, who })}>
-            More parties
+            Ask about others
           </LinkButton>
         )}
       </footer>

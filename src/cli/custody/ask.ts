@@ -21,7 +21,7 @@ export function registerAsk(custody: Command): void {
     .command('ask')
     .argument(
       '<who>',
-      'provider, intruder, thief, strangers, such as "US government", or a party, account, user/NAME or role/NAME',
+      'provider, intruder, thief, strangers, such as "US government", or a declared name, account, user/NAME or role/NAME',
     )
     .argument('<what>', 'a key, a bucket, an object or an HSM cluster, or a way of custody compare')
     .description('can they read it without you? the answer, the path, who would notice, and one next step')
@@ -30,7 +30,7 @@ export function registerAsk(custody: Command): void {
     .addOption(
       new Option(
         '--what-if <change...>',
-        'suppose a new key in HSMs on your machine, a disconnected key store, or an export to KMS',
+        'suppose a new key in HSMs on another machine, a disconnected key store, or an export to KMS',
       ).choices(whatIfValues),
     )
     .addHelpText(
@@ -49,13 +49,12 @@ export function registerAsk(custody: Command): void {
 }
 
 function linesOf(found: AskCustodyResponse, options: AskOptions): readonly string[] {
-  const { Answer, Because, Noticed, Next, After, Supposed, Steps, Proof, Notes } = found;
+  const { Steps, Proof, Notes } = found;
   // A pipe gets each paragraph on one line, so that scripts can search it.
   const { columns } = process.stdout;
   const wrap = (text: string) => (columns ? paragraph(text, Math.min(columns, MAX_WIDTH)) : [text]);
   const blocks = [
-    Supposed.flatMap((sentence) => wrap(`What if: ${sentence}`)),
-    ...answerParagraphs([Answer, Because, Noticed], Next, After?.Answer).map(wrap),
+    ...paragraphsOf(found, options).map(wrap),
     options.steps ? Steps.map((step, index) => `  ${index + 1}. ${withTarget(step, options)}`) : [],
     options.why ? stepLines(Proof) : [],
     options.why ? [...Notes, ...assumptions].flatMap(wrap) : [],
@@ -63,4 +62,22 @@ function linesOf(found: AskCustodyResponse, options: AskOptions): readonly strin
   return blocks
     .filter((lines) => lines.length > 0)
     .flatMap((lines, index) => (index === 0 ? lines : ['', ...lines]));
+}
+
+/** The level comes first. An answer about a change that has not been made has a next step only with `--steps`. */
+function paragraphsOf(found: AskCustodyResponse, { steps, whatIf }: AskOptions): readonly string[] {
+  const { Answer, Because, Noticed, Supposed } = found;
+  const supposed = Supposed.length > 0 ? [`What if: ${Supposed.join(' ')}`] : [];
+  const next = whatIf && !steps ? [] : nextParagraphs(found, steps ? '' : 'For the commands, add --steps.');
+  return [`${Answer}. ${Because} ${Noticed}`.trim(), ...supposed, ...next];
+}
+
+/** Returns what the answer assumes about the set-up, and its next step. `hint` follows a step that has commands. */
+export function nextParagraphs(found: AskCustodyResponse, hint: string): readonly string[] {
+  const { Answer, Because, Noticed, Assumed, Next, After } = found;
+  const [, next] = answerParagraphs([Answer, Because, Noticed], Next, After?.Answer);
+  const step = After ? `${next} ${hint}`.trim() : next;
+  return [Assumed, Assumed && After ? step?.replace(/^Next:/, 'Otherwise, next:') : step].filter(
+    (text) => text !== undefined,
+  );
 }

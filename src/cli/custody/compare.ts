@@ -1,10 +1,13 @@
 import type { Command } from 'commander';
+import { firstConcern, WHY_HSMS_DO_NOT_HELP } from '../../core/levels.ts';
 import { setUpWords } from '../../core/set-up-words.ts';
 import type { CompareEncryptionResponse } from '../../core/shapes/lockholm.ts';
 import { addProfileOptions } from '../api-profile.ts';
-import { print, printJson } from '../output.ts';
+import { withTarget } from '../command-line.ts';
+import { print, printJson, quoteForShell } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 import { paragraph, textTable } from '../text-layout.ts';
+import { nextParagraphs } from './ask.ts';
 import { type CustodyOptions, callCustody, isTenant } from './connection.ts';
 
 const PIPE_WIDTH = 120;
@@ -28,14 +31,28 @@ export function registerCompare(custody: Command): void {
       '',
       ...paragraph(found.Conclusion, width),
       '',
+      ...(await nextStepLines(found, options, width)),
+      ...paragraph(WHY_HSMS_DO_NOT_HELP, width),
+      '',
       ...paragraph(found.Supposed.join(' '), width),
-      ...paragraph(
-        `For a path and the next step: lockholm custody ask WHO WAY. The ways are ${names}.`,
-        width,
-      ),
+      ...paragraph(`For another cell: lockholm custody ask WHO WAY. The ways are ${names}.`, width),
     ];
     print(lines.join('\n'));
   });
+}
+
+/** The step is that of `custody ask`, so that the two commands cannot disagree. */
+async function nextStepLines(found: CompareEncryptionResponse, options: CustodyOptions, width: number) {
+  const { Actor: Who = '', Name = '' } = found.Parties[firstConcern(found)] ?? {};
+  const Subject = found.Ways[0]?.Subject ?? '';
+  const answer = await callCustody(options, 'AskCustody', { Who, Subject });
+  if (answer.After === undefined) return [];
+  const who = quoteForShell(Who.startsWith('authority:') ? Name : Who);
+  return [
+    ...nextParagraphs(answer, 'For the commands:').flatMap((text) => paragraph(text, width)),
+    `  ${withTarget(`lockholm custody ask ${who} ${Subject} --steps`, options)}`,
+    '',
+  ];
 }
 
 /** Returns the cells of the comparison, with the header first. */

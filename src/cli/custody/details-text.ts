@@ -38,7 +38,7 @@ export function historyText(subject: SubjectReport, width: number): readonly str
     ...more([name, ...aliases].map(printable).join(', ')),
     ...lineage.flatMap((material) => lineageText(material, exposureLines(subject, material.material), width)),
     ...(handedOut === undefined ? [] : more(`ciphertexts handed out: ${handedOut.ciphertexts}`)),
-    ...cost.flatMap(({ what, usd, how }) => more(`${formatMoney(usd)}  ${what} (${how})`)),
+    ...cost.flatMap(({ what, usd, how }) => more(`${formatMoney(usd)} on AWS: ${what} (${how})`)),
     '',
   ];
 }

@@ -4,16 +4,17 @@ import { printable } from '../../core/printable.ts';
 import type { ReportCustodyResponse } from '../../core/shapes/lockholm.ts';
 import { breachesOf, type Condition, ConditionError, parseCondition } from '../../custody/fail-if.ts';
 import { type PageExtras, reportPage } from '../../custody/html/page.ts';
-import { withDistinctAliases, worstParty } from '../../custody/report/overview.ts';
+import { summaryWords, withDistinctAliases, worstParty } from '../../custody/report/overview.ts';
 import { type PackedReport, packReport, unpackReport } from '../../custody/report/packed.ts';
 import type { Report } from '../../custody/report/report.ts';
 import { mergePages, signedReportFile } from '../../custody/report/signed.ts';
 import { replaceFileDurably } from '../../platform/files/durable-file.ts';
+import { commandLine, type Target } from '../command-line.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { print, printJson, printNotice } from '../output.ts';
 import { progressLine } from '../progress.ts';
 import { addCustodyOptions, type CustodyOptions, callCustody } from './connection.ts';
-import { answerLines, reportText } from './text.ts';
+import { reportText } from './text.ts';
 
 interface Options extends CustodyOptions {
   readonly html?: string;
@@ -61,14 +62,14 @@ export function registerReport(custody: Command): void {
 
 const PIPE_WIDTH = 120;
 
-/** Prints the answers for one subject, without what the report says about the whole server. */
-export async function printAnswers(options: CustodyOptions, subject: string): Promise<void> {
-  const report = withDistinctAliases(await fetchReport(options, subject));
-  print(
-    answerLines(report, process.stdout.columns ?? PIPE_WIDTH, options)
-      .join('\n')
-      .trimEnd(),
-  );
+/** Prints one line about a subject: who can read it, and the command that says more. */
+export async function printSummary(options: CustodyOptions, subject: string, target: Target): Promise<void> {
+  const { subjects, warnings, omitted } = await fetchReport(options, subject);
+  for (const warning of warnings) printNotice(`WARNING: ${printable(warning)}`);
+  const [found] = subjects;
+  if (found === undefined) throw new Failure(omitted[0]?.reason ?? `${subject} is not in the report.`);
+  const name = found.aliases[0] ?? found.name;
+  print(printable(`${summaryWords(found)} More: ${commandLine(target, 'custody', 'report', name)}`));
 }
 
 function parseFailIf(text: string): Condition {

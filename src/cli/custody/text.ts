@@ -3,7 +3,7 @@
 import { witnessSentence } from '../../custody/report/checkpoint.ts';
 import { crosswalk } from '../../custody/report/crosswalk.ts';
 import { legend, notices, receivers, validity } from '../../custody/report/footer.ts';
-import { groupAlike } from '../../custody/report/overview.ts';
+import { COST_TITLE, groupAlike } from '../../custody/report/overview.ts';
 import { namesOf } from '../../custody/report/party-names.ts';
 import type { Report } from '../../custody/report/report.ts';
 import {
@@ -39,7 +39,7 @@ export function reportText(
 }
 
 /** Returns the first part of a report: its warnings, its answers, and what could not be judged. */
-export function answerLines(report: Report, columns: number, target: Target): readonly string[] {
+function answerLines(report: Report, columns: number, target: Target): readonly string[] {
   const width = Math.max(MIN_WIDTH, columns);
   const { subjects, omitted } = report;
   const [only, ...others] = subjects;
@@ -98,7 +98,7 @@ function details(report: Report, width: number, target: Target): readonly string
       ]),
     ),
     ...also(
-      'Cost at list price',
+      COST_TITLE,
       cost.figures.map(({ what, usd, how }) => `${formatMoney(usd)}  ${what} (${how})`),
     ),
     ...also(

@@ -116,6 +116,7 @@ export interface AskCustodyResponse {
   readonly How: string;
   readonly Because: string;
   readonly Noticed: string;
+  readonly Assumed?: string | undefined;
   readonly Next: string;
   readonly After?: Rating | undefined;
   readonly Way?: WayId | undefined;
@@ -731,6 +732,7 @@ const askCustodyResponse: StructureShape = {
     How: text,
     Because: text,
     Noticed: text,
+    Assumed: text,
     Next: text,
     After: rating,
     Way: wayId,

@@ -2,8 +2,8 @@
  * Finds the next step: the smallest change that raises an actor's level and leaves the data usable. Each change is
  * applied to the subject's facts and evaluated, so the level that it promises is computed like any other.
  *
- * A way to encrypt has no data yet, so there is nothing to move in stages. Against the provider and governments, its
- * next step is the first way that keeps them out, as in the conclusion of compare.ts.
+ * If the data must move to keep out the provider or a government, the step is the first way that does so, as in the
+ * conclusion of compare.ts. A smaller move would have to be followed by that one anyway.
  */
 
 import { compareLevels, isYes, type Level } from '../../core/levels.ts';
@@ -16,10 +16,9 @@ import type { CollectedEvidence } from '../report/evidence.ts';
 import type { FoundSubject } from '../report/found-subject.ts';
 import { joinWords } from '../report/party-names.ts';
 import type { Rating } from '../report/report.ts';
-import { wayNamed } from '../ways.ts';
 import type { FoundActors } from './find-actors.ts';
 import { Ladder, withFacts } from './ladder.ts';
-import { groupOfActor, sameActorIn } from './main-parties.ts';
+import { groupOfActor, isProviderOrGovernment, sameActorIn } from './main-parties.ts';
 import { ratingOf } from './rating.ts';
 import { cutRemedy, isCuttable, moveTo, type Remedy, remediesInPlace, type Situation } from './remedies.ts';
 
@@ -72,9 +71,10 @@ export async function advise(asked: AdviceRequest): Promise<Advice | undefined> 
   // A key on this server is worse than the present one unless the provider has that one too.
   const isHere = found.keys.every(({ materials }) => materials.every(isPresent));
   const ways = [...(isHere ? (['customer-key'] as const) : []), 'own-hsms', 'own-server'] as const;
-  const trials = levelsToExceed(asked).flatMap((above) =>
-    [undefined, ...ways].map((way) => ({ above, way })),
-  );
+  const trials = [
+    { above: level, way: undefined },
+    ...levelsToExceed(asked).flatMap((above) => ways.map((way) => ({ above, way }))),
+  ];
   for (const { above, way } of trials) {
     const smallest = await smallestOf(
       { ...request, level: above },
@@ -102,12 +102,11 @@ export async function advise(asked: AdviceRequest): Promise<Advice | undefined> 
   return undefined;
 }
 
-/** Returns the levels that a step should exceed, in the order in which they are tried. */
-function levelsToExceed({ found, level, actors, ladder }: AdviceRequest): readonly Level[] {
-  const isChoosing =
-    wayNamed(found.name) !== undefined &&
-    actors.every((actor) => ['provider', 'government'].includes(groupOfActor(ladder.judged, actor)));
-  return isChoosing && isYes(level) ? ['not-known', level] : [level];
+/** Returns the levels that a move should exceed, in the order in which they are tried. */
+function levelsToExceed({ level, actors, ladder }: AdviceRequest): readonly Level[] {
+  return actors.every((actor) => isProviderOrGovernment(ladder.judged, actor)) && isYes(level)
+    ? ['not-known', level]
+    : [level];
 }
 
 /** Returns `move` and as few of `optional` as raise the level, or undefined if all of them together do not. */

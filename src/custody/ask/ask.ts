@@ -57,7 +57,7 @@ function withoutAdvice({ level, through, judged, actor }: Standing): string {
   if (groupOfActor(judged, actor) === 'yours') return 'It acts for you, so your own policies decide.';
   if (level === 'no')
     return actor.kind === 'authority'
-      ? 'This covers its own orders. It could still ask another country to order you.'
+      ? 'It could still ask the government of another country to order you.'
       : '';
   if (judged.world.each('disclosed').some(({ party }) => actor.parties.includes(party)))
     return 'A disclosure cannot be undone.';

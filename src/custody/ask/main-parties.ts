@@ -28,9 +28,7 @@ export function groupOfParty(
   if (kind === 'thief-of-running-machine') return 'intruder';
   if (parties.isSupposed(party)) return 'thief';
   const runsMachine = [...world.each('root'), ...world.each('provider')].some((fact) => fact.party === party);
-  // The caller of an XKS proxy is a client of this server, and does not supply it.
-  const isSupplier = SUPPLIER.test(kind) && kind !== XKS_PROVIDER;
-  return parties.owner(party) === OPERATOR || isSupplier || runsMachine ? 'provider' : 'strangers';
+  return parties.owner(party) === OPERATOR || SUPPLIER.test(kind) || runsMachine ? 'provider' : 'strangers';
 }
 
 /** Returns all parties of a group as one actor, which may have no members. */
@@ -58,12 +56,24 @@ export function mainParties(judged: Judged): readonly Actor[] {
     [jointActor(judged, group)].filter(({ parties }) => parties.length > 0);
   return [
     ...present('provider'),
+    ...xksCallers(judged),
     ...governments,
     ...(hasOther ? [other] : []),
     ...present('intruder'),
     ...present('thief'),
     jointActor(judged, 'strangers'),
   ];
+}
+
+/**
+ * Returns the callers of XKS proxies, unless one of them is the whole provider. They never have the key, which the
+ * answer for the provider of this server would hide.
+ */
+function xksCallers(judged: Judged): readonly Actor[] {
+  const hasCaller = judged.everybody.some((party) => judged.parties.kind(party) === XKS_PROVIDER);
+  return hasCaller && jointActor(judged, 'provider').parties.length > 1
+    ? actorsOf(judged).filter(({ kind }) => kind === XKS_PROVIDER)
+    : [];
 }
 
 /** Returns the actor as it is under other facts, such as those after a remedy. */
@@ -83,6 +93,9 @@ export function groupOfActor(judged: Judged, { id, kind, parties: [first] }: Act
   return group ?? (first === undefined || id === ANYBODY ? 'strangers' : groupOfParty(judged, first));
 }
 
+export const isProviderOrGovernment = (judged: Judged, actor: Actor): boolean =>
+  ['provider', 'government'].includes(groupOfActor(judged, actor));
+
 /** Returns the name of an actor within a sentence, such as `the US government`. */
 export function nameOfActor(judged: Judged, actor: Actor): string {
   if (actor.id === UNDECLARED_AUTHORITY && declaredLaws(judged.world).length > 0)
@@ -95,7 +108,7 @@ export function nameOfActor(judged: Judged, actor: Actor): string {
 
 /** Returns the name of a party within a sentence. The placeholders for the provider's people are shown as one party. */
 export const memberName = (judged: Judged, party: string): string =>
-  partyWords(party) !== party && groupOfParty(judged, party) === 'provider'
+  partyWords(party) !== party && party !== XKS_PROVIDER && groupOfParty(judged, party) === 'provider'
     ? 'the provider'
     : partyWords(party);
 
@@ -114,6 +127,8 @@ const jointRoles: Readonly<Record<JointGroup, string>> = {
 
 /** Returns the line below the name of a main party, or '' for other actors. */
 export function roleOfActor(judged: Judged, { kind, parties }: Actor): string {
+  if (parties.length === 1 && parties.every((party) => judged.parties.kind(party) === XKS_PROVIDER))
+    return kind === 'authority' ? 'can order the provider' : 'calls your XKS proxy';
   if (kind === 'provider' && parties.length === 1) return 'your provider';
   if (kind !== 'authority') return jointRoles[kind as JointGroup] ?? '';
   const groups = parties.map((party) => groupOfParty(judged, party));

@@ -44,7 +44,7 @@ function howWords(standing: Standing): string {
       ? 'has only a locked copy'
       : 'cannot do it alone';
   if (level === 'no') {
-    if (actor.kind === 'authority') return 'not by its own order';
+    if (actor.kind === 'authority') return 'can order nobody who can read it';
     return hasCiphertext(standing) ? 'has only encrypted data' : 'has no way to the key';
   }
   if (judged.materials.includes(UNENCRYPTED)) return 'needs no key';

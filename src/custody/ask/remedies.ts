@@ -1,12 +1,15 @@
 /** The table of remedies: the steps of each, and what they change. advice.ts chooses among them. */
 
 import { quoteForShell } from '../../core/printable.ts';
+import { isOnYourMachine } from '../../core/set-up-words.ts';
+import { assumed, withBasis } from '../basis.ts';
 import type { Cuts, Permit } from '../collect/access-path.ts';
 import type { Collected } from '../collect/collector.ts';
 import type { KeyHistory } from '../collect/key-history.ts';
 import {
   COMMAND,
   credentialName,
+  FRONT,
   moveRecoveryFile,
   REPLACED_DATA,
   SECRETS_FOLDER,
@@ -16,6 +19,7 @@ import type { Credentials, Machine } from '../collect/sources.ts';
 import { CLEAR, type Fact, factsOfKind } from '../facts.ts';
 import { trackedSecrets } from '../inventory.ts';
 import type { FoundSubject } from '../report/found-subject.ts';
+import { type Audience, describeWay, hsmPlace } from '../way-words.ts';
 import { type Way, wayNamed, ways } from '../ways.ts';
 import { heldByTenant, NEW_KEY, NEW_MATERIAL, tenantsIn } from '../what-if.ts';
 import { keepSealOffDisk } from './seal-remedy.ts';
@@ -35,8 +39,7 @@ export interface Situation {
   /** The active access keys of the subject's account. */
   readonly credentials: readonly Credentials[];
   readonly machine: Machine;
-  /** Whether a tenant asks, who cannot work on the server's machine. */
-  readonly isForTenant: boolean;
+  readonly audience: Audience;
 }
 
 const REVOKE_SESSIONS = 'lockholm admin domain revoke-sessions --yes';
@@ -100,10 +103,10 @@ export function remediesInPlace(situation: Situation): readonly Remedy[] {
     const isExposure = (fact: Fact) => fact.fact === 'ever' && fact.material === secret;
     return facts.some(isExposure) ? [{ what, steps, changeFacts: without(isExposure) }] : [];
   };
-  const byOperator = [moveCredentials(situation), keepSealOffDisk(situation.machine)];
+  const byOperator = [moveCredentials(situation), keepSealOffDisk(situation.machine), ...turnOnTls(facts)];
   return [
     ...removeCopies(situation),
-    ...(situation.isForTenant ? byOperator.map(leaveToOperator) : byOperator),
+    ...(situation.audience.needsOperator ? byOperator.map(leaveToOperator) : byOperator),
     ...moveSavedSecrets(situation),
     ...declareSoleHolder(facts),
     ...ifExposed(credentialName(found.account), trackedSecrets['access-key-secret'].endedBy, [
@@ -134,6 +137,17 @@ const moveCredentials = ({ machine }: Situation): Remedy => ({
     (fact) => fact.fact === 'stored' && fact.under === CLEAR && fact.secret.startsWith(credentialName('')),
   ),
 });
+
+function turnOnTls(facts: readonly Fact[]): readonly Remedy[] {
+  if (factsOfKind(facts, 'tls').some(({ process }) => process === FRONT)) return [];
+  return [
+    {
+      what: 'turn on HTTPS',
+      steps: ['Restart the server with --tls auto, and give its clients the new address and its CA.'],
+      changeFacts: (all) => [...all, ...withBasis(assumed('the question'), { fact: 'tls', process: FRONT })],
+    },
+  ];
+}
 
 function moveSavedSecrets({ collected: { holdings } }: Situation): readonly Remedy[] {
   const saved = holdings
@@ -269,28 +283,32 @@ const moveData = ({ found: { kind, name, disk }, collected }: Situation): readon
 const MOVE_TO_OWN_SERVER = 'Copy the data to that server, and delete it here.';
 
 /** The words for a move of existing data, and for the choice of a way before there is any. */
-const moves = {
-  'customer-key': [trackedSecrets['key-material'].endedBy, 'use a new key'],
+const movesFor = (audience: Audience) => ({
+  'customer-key': [trackedSecrets['key-material'].endedBy, 'use a new key'] as const,
   'own-hsms': [
-    'encrypt the data again under a key in HSMs on your own machine',
-    'use a key in HSMs on your own machine',
-  ],
-  'own-server': [
-    'move this server to your own machine, and encrypt the data again',
-    'run Lockholm on your own machine, in front of the provider’s bucket',
-  ],
-} as const;
+    `encrypt the data again under a key in HSMs on ${hsmPlace(audience)}`,
+    `use a key in HSMs on ${hsmPlace(audience)}`,
+  ] as const,
+  'own-server': isOnYourMachine(audience.setUp)
+    ? ([`move the data to ${UNAIDED_SERVER}`, `use ${UNAIDED_SERVER}`] as const)
+    : ([
+        'run Lockholm on your own machine, and move the data there',
+        'run Lockholm on your own machine, in front of the provider’s bucket',
+      ] as const),
+});
+
+const UNAIDED_SERVER = 'a new server of yours, to which no one else has access';
 
 /** Returns the remedy that encrypts the data again in another way. */
-export function moveTo(id: keyof typeof moves, situation: Situation): Remedy {
+export function moveTo(id: keyof ReturnType<typeof movesFor>, situation: Situation): Remedy {
   const isNew = wayNamed(situation.found.name) !== undefined;
   const copying =
     id === 'own-server'
       ? [MOVE_TO_OWN_SERVER, ...ERASE_OBJECTS, ...replaceBackups(situation.collected)]
       : moveData(situation);
   return {
-    what: moves[id][isNew ? 1 : 0],
-    steps: [...ways[id].steps, ...(isNew ? [] : copying)],
+    what: movesFor(situation.audience)[id][isNew ? 1 : 0],
+    steps: [...describeWay(id, situation.audience).steps, ...(isNew ? [] : copying)],
     changeSubject: underNewKey(situation.collected.facts.at, ways[id]),
   };
 }

@@ -62,7 +62,7 @@ ${folded('Common claims, and what applies here', crosswalkTable(report))}
 ${folded(
   'Prices',
   html`${figureList('The classic figures', cost.figures)}${list(
-    'List prices',
+    'AWS’s list prices',
     cost.prices.map(
       ({ what, usd, per, read, source }) => `$${usd} a ${per}: ${what}; read ${read}, ${source}`,
     ),

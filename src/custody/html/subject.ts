@@ -4,7 +4,7 @@ import { levelOfVerdict } from '../../core/levels.ts';
 import type { Figure } from '../cost/cost.ts';
 import { questions } from '../judge.ts';
 import { findingsOf } from '../report/findings.ts';
-import { askHint, shownAnswers } from '../report/overview.ts';
+import { askHint, COST_TITLE, shownAnswers } from '../report/overview.ts';
 import { actorWords, capitalize, namesOf, partyWords } from '../report/party-names.ts';
 import type { LineageReport, RatedParty, Rating, RowReport, SubjectReport } from '../report/report.ts';
 import { aboutWords, exposureLines, origins, received, shortName, verdictWords } from '../report/words.ts';
@@ -80,7 +80,7 @@ function history(subject: SubjectReport): Html {
   const { name, account, aliases, lineage, cost, handedOut } = subject;
   return html`<p class="soft">${[name, `account ${account}`, ...aliases].join(' · ')}</p>
 ${lineage.map((each) => material(each, exposureLines(subject, each.material, partyWords)))}
-${figureList('Cost at list price', cost)}
+${figureList(COST_TITLE, cost)}
 ${handedOut === undefined ? html`` : list('Handed out', [`${handedOut.ciphertexts} ciphertexts`, ...handedOut.received.map(received)])}`;
 }
 

@@ -1,12 +1,13 @@
 /** The overview of a report: all subjects against the main parties. */
 
-import { isSafe, worstLevel } from '../../core/levels.ts';
+import { compareLevels, isSafe, worstLevel } from '../../core/levels.ts';
 import { quoteForShell } from '../../core/printable.ts';
 import { partyGroupValues } from '../../core/shapes/lockholm.ts';
 import type { RatedParty, Report, SubjectReport } from './report.ts';
 import { ASSUMES, arrangementWords } from './words.ts';
 
 export const COST_HEAD = 'a month on AWS';
+export const COST_TITLE = 'What AWS would charge (Lockholm charges nothing)';
 
 export interface OverviewRow {
   readonly subjects: readonly SubjectReport[];
@@ -43,6 +44,22 @@ export function overviewOf(subjects: readonly SubjectReport[]): Overview {
 /** Returns the answers that are shown by default: the main parties, and by name each stranger who may have access. */
 export const shownAnswers = ({ answers }: SubjectReport): readonly RatedParty[] =>
   answers.filter(({ isMain, group, level }) => isMain || (group === 'strangers' && level !== 'no'));
+
+/** Says in one line who can read a subject, with the worst answer first. */
+export function summaryWords({ answers }: SubjectReport): string {
+  const open = answers
+    .filter(({ isMain, level }) => isMain && level !== 'no')
+    .toSorted((a, b) => compareLevels(a.level, b.level));
+  const groups = [...Map.groupBy(open, ({ answer }) => answer)].map(
+    ([answer, same]) =>
+      `${answer}: ${same.map(({ name }) => name.replace(COMMON_START, lowerCase)).join(', ')}.`,
+  );
+  return `Can they read it without you? ${groups.join(' ') || 'No.'}`;
+}
+
+/** Names in tables are capitalised, but only proper names stay so within a sentence. */
+const COMMON_START = /^(?:A|An|Any|The|Strangers)\b/;
+const lowerCase = (text: string): string => text.toLowerCase();
 
 /** Returns the main party with the worst answer, by a name that `custody ask` accepts, unless all of them are safe. */
 export function worstParty({ answers }: SubjectReport): string | undefined {

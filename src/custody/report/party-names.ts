@@ -75,9 +75,10 @@ export const partyNames: Readonly<Record<PartyKind | JointKind, PartyNames>> = {
   'backup-provider': defineNames('the backup provider', 'backup provider', 'backup company'),
   'bucket-provider': defineNames('the storage provider', 'storage provider', 'storage company'),
   'xks-provider': defineNames(
-    'the provider that calls your XKS proxy',
+    'AWS',
     'calls your XKS proxy',
     'xks provider',
+    'provider that calls your XKS proxy',
   ),
   'tls-endpoint': defineNames(
     'whoever terminates TLS',

@@ -2,13 +2,15 @@
 
 import { setImmediate as turn } from 'node:timers/promises';
 import { FIRST_ACCOUNT } from '../../core/ids.ts';
-import { isSafe } from '../../core/levels.ts';
+import { isSafe, isYes, WHY_HSMS_DO_NOT_HELP } from '../../core/levels.ts';
+import { setUpAssumption } from '../../core/set-up-words.ts';
 import type { Diagram, Step, WayId, WhatIf } from '../../core/shapes/lockholm.ts';
 import { advise } from '../ask/advice.ts';
 import { type Answer, answerOf, inUseNotes } from '../ask/ask.ts';
 import { findActors } from '../ask/find-actors.ts';
 import { findCaller } from '../ask/find-caller.ts';
 import { Ladder } from '../ask/ladder.ts';
+import { isProviderOrGovernment } from '../ask/main-parties.ts';
 import { rateEverybody, ratingOf } from '../ask/rating.ts';
 import type { Cuts } from '../collect/access-path.ts';
 import { type Collected, Collector } from '../collect/collector.ts';
@@ -20,8 +22,9 @@ import { TooManyWays } from '../evaluate/fixpoint.ts';
 import { explain } from '../explain.ts';
 import type { Question } from '../judge.ts';
 import { pathSteps } from '../sentences.ts';
+import { audienceOf } from '../way-words.ts';
 import { wayNamed, waySubject } from '../ways.ts';
-import { supposedSentences, supposeSubject } from '../what-if.ts';
+import { supposedNotes, supposedSentences, supposeSubject } from '../what-if.ts';
 import { assemblePage, missingOf } from './assemble-page.ts';
 import { type BuildParts, subjectReport } from './build.ts';
 import { describeLog, witnessNotes } from './checkpoint.ts';
@@ -44,6 +47,8 @@ export interface FullAnswer extends Answer {
   readonly actor: string;
   /** The way to encrypt that the next step leads to. */
   readonly way: WayId | undefined;
+  /** What the answer assumes about a set-up that is not declared. */
+  readonly assumed: string | undefined;
   /** Reasons why the answer is less certain than it looks. */
   readonly warnings: readonly string[];
   /** Details that belong with the proof. */
@@ -160,7 +165,7 @@ export class Reporter {
 
   #supposed(found: FoundSubject, collected: Collected): readonly string[] {
     const { whatIf = [], isStopped } = this.#parts;
-    const stopped = 'The server’s machine is switched off, and nothing is left in its memory.';
+    const stopped = 'The server is switched off.';
     // The operator cannot tell from the question which account a way stands for.
     const isAccountOpen = wayNamed(found.name) !== undefined && this.#parts.viewer === undefined;
     return [
@@ -275,10 +280,11 @@ export class Reporter {
     const named = findActors(collected, found.subject, who);
     const { actor, standing } = named.ladder.placeWorst(named.actors);
     const pause = () => this.#parts.admit?.(found, collected) ?? turn();
+    const audience = await audienceOf(this.#parts, this.#parts.viewer ?? found.account, collector.machine);
     const advice = await advise({
       ...{ ...named, found, collected, collect, pause, level: standing.level, machine: collector.machine },
       credentials: collector.credentialsOf(found.account),
-      isForTenant: this.#parts.viewer !== undefined,
+      audience,
     });
     const calls = [...collected.paths, ...(collected.pathsInUse ?? [])];
     const answer = answerOf(standing, calls, advice);
@@ -288,6 +294,10 @@ export class Reporter {
       actor: actor.id,
       ...answer,
       way: advice?.way,
+      assumed:
+        !isSafe(answer.level) && isProviderOrGovernment(named.ladder.judged, actor)
+          ? setUpAssumption(audience.setUp)
+          : undefined,
       supposed: this.#supposed(found, collected),
       async diagrams() {
         await pause();
@@ -297,6 +307,8 @@ export class Reporter {
       warnings: [...this.#warnings(collector), ...log.warnings],
       notes: [
         ...witnessNotes(answer.noticed, log, this.#parts.now()),
+        ...supposedNotes(this.#parts.whatIf ?? [], found),
+        ...(collected.holdings.length > 0 && isYes(answer.level) ? [WHY_HSMS_DO_NOT_HELP] : []),
         ...collected.readNotes,
         ...diskNotes(found, collected),
         ...named.notes,

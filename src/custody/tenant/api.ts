@@ -14,7 +14,8 @@ import type { SubjectReport } from '../report/report.ts';
 import { Reporter } from '../report/reporter.ts';
 import { aboutWords, assumedWords, exposureLines, shortName } from '../report/words.ts';
 
-import { wayNamed, ways } from '../ways.ts';
+import { wayNames } from '../way-words.ts';
+import { wayNamed } from '../ways.ts';
 
 /** `sources` MUST be the view of `account`. */
 export function tenantApi(sources: ReporterParts, account: AccountId): CustodyApi {
@@ -67,7 +68,7 @@ function summaryOf(subject: SubjectReport): CustodySubject {
     Name: subject.name,
     Label: shortName(subject),
     Kind: subject.kind,
-    About: way ? ways[way].name : aboutWords(subject).join(', '),
+    About: way ? wayNames[way] : aboutWords(subject).join(', '),
     Readers: subject.answers.filter(({ isMain }) => isMain).map(toReader),
   };
 }

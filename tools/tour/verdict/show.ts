@@ -1,6 +1,7 @@
 /** Prints what the orders obtained, the comparison of the ways, and the conclusion. */
 
 import { type CompareEncryptionResponse, wayIdValues } from '../../../src/core/shapes/lockholm.ts';
+import { wayNames } from '../../../src/custody/way-words.ts';
 import { ways } from '../../../src/custody/ways.ts';
 import { line, paragraph, table } from '../screen.ts';
 import type { Result } from './check.ts';
@@ -12,7 +13,7 @@ export function showObtained(results: readonly Result[]): void {
     ...results.map((result) => {
       const { arrangement, obtained } = result;
       const number = String(wayIdValues.indexOf(arrangement.way) + 1);
-      return [number, ways[arrangement.way].name, word(obtained.material), word(obtained.use), howOf(result)];
+      return [number, wayNames[arrangement.way], word(obtained.material), word(obtained.use), howOf(result)];
     }),
   ]);
   paragraph(

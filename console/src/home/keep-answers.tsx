@@ -1,0 +1,90 @@
+/**
+ * Offers to keep the answers about the set-up. The console has only a tenant's rights, so it records the account's own
+ * law, and shows the command with which the operator declares the rest on the server's machine.
+ */
+import Alert from '@cloudscape-design/components/alert';
+import Button from '@cloudscape-design/components/button';
+import FormField from '@cloudscape-design/components/form-field';
+import Input from '@cloudscape-design/components/input';
+import SpaceBetween from '@cloudscape-design/components/space-between';
+import { useMutation } from '@tanstack/react-query';
+import { useState } from 'react';
+import { quoteForShell } from '../../../src/core/printable.ts';
+import { type CompareEncryptionResponse, lockholm, type SetUp } from '../api/lockholm.ts';
+import { server } from '../api/server.ts';
+import { CodeBlock } from '../components/code.tsx';
+import { ErrorAlert } from '../components/error-alert.tsx';
+
+interface KeepProps {
+  readonly declared: CompareEncryptionResponse;
+  readonly answers: SetUp;
+  /** Drops the answers, and shows what is declared now. */
+  readonly reload: () => Promise<void>;
+}
+
+export function KeepAnswers({ declared, answers, reload }: KeepProps) {
+  const [host, setHost] = useState('');
+  const record = useMutation({
+    async mutationFn() {
+      await lockholm.call('PutAccountLaw', { Laws: answers.YourLaws });
+      await reload();
+    },
+  });
+  const hasNewLaw = answers.YourLaws.join() !== declared.SetUp.YourLaws.join();
+  const command = declareCommand(
+    { ...answers, Host: answers.Host ?? (host.trim() || undefined) },
+    declared.Account,
+  );
+  return (
+    <Alert>
+      <SpaceBetween size="xs">
+        <div>
+          <strong>These answers are not kept yet.</strong>{' '}
+          {command === undefined
+            ? 'Say whose machine it is, to get the command that keeps them.'
+            : 'If you started this server, run this on its machine. A tenant can keep only its own law.'}
+        </div>
+        {answers.Machine === 'rented' && answers.Host === undefined && (
+          <FormField label="Who rents the machine out?">
+            <Input value={host} onChange={({ detail }) => setHost(detail.value)} />
+          </FormField>
+        )}
+        {command && <CodeBlock name="command">{[server.exports ?? [], command].flat().join('\n')}</CodeBlock>}
+        {record.error && <ErrorAlert error={record.error} />}
+        <SpaceBetween direction="horizontal" size="xs">
+          {command && (
+            <Button variant="primary" onClick={reload}>
+              I have run it
+            </Button>
+          )}
+          {hasNewLaw && (
+            <Button loading={record.isPending} onClick={() => record.mutate()}>
+              Keep only our law
+            </Button>
+          )}
+          <Button variant="link" onClick={reload}>
+            Reset
+          </Button>
+        </SpaceBetween>
+      </SpaceBetween>
+    </Alert>
+  );
+}
+
+const FIRST_ACCOUNT = '000000000000';
+
+/** Returns the command with which the operator declares a set-up for an account, or undefined if the machine is open. */
+function declareCommand(setUp: SetUp, account: string): string | undefined {
+  const { RunBy, Machine, Host = 'Hosting company', OperatorLaws, HostLaws, YourLaws } = setUp;
+  if (Machine === 'undeclared') return undefined;
+  const option = (name: string, laws: readonly string[], party = '') =>
+    laws.length > 0 ? [name, party + laws.join()] : [];
+  const runner =
+    RunBy === 'you'
+      ? [account === FIRST_ACCOUNT ? 'yes' : account, ...option('--law', YourLaws)]
+      : ['no', ...option('--law', OperatorLaws), ...option('--law', YourLaws, `${account}=`)];
+  const machine = Machine === 'own' ? ['nobody'] : [Host, ...option('--provider-law', HostLaws)];
+  return ['lockholm', 'custody', 'declare', '--self-hosted', ...runner, '--provider', ...machine]
+    .map(quoteForShell)
+    .join(' ');
+}
