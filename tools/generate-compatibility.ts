@@ -351,7 +351,7 @@ signed by their SHA-256, unsigned (\`UNSIGNED-PAYLOAD\`), or in chunks
   (\`PutBucketLogging\` and so on), unless a request only switches them off.
 - CORS: an answer has \`Vary: Origin\` only if the request has an origin, as on AWS.
 - SSE-C needs HTTPS, as on AWS, unless the server runs with \`--s3-customer-keys http\`.
-- DSSE-KMS: the inner layer is under the KMS key, the outer one under the S3 root of the account.
+- DSSE-KMS: the inner layer is under the KMS key, the outer one under the account's default S3 key.
 - Under bucket keys the encryption context has the ARN of the bucket, as on AWS; each object still calls KMS.
 - AWS accepts SSE-KMS only over TLS. Lockholm also accepts it over plain HTTP, which is its default on 127.0.0.1.
 - Headers and \`x-amz-meta-\` of an object are encrypted on the disk; AWS keeps metadata in clear.

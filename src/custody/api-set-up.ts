@@ -31,7 +31,7 @@ export function withSetUp(sources: ReporterParts, given: SetUp): Promise<Reporte
 const MAX_LAWS = 10;
 
 function parseLaws(texts: readonly string[]): readonly Law[] {
-  if (texts.length > MAX_LAWS) throw validationError(`A party can be under at most ${MAX_LAWS} laws.`);
+  if (texts.length > MAX_LAWS) throw validationError(`A list of laws can have at most ${MAX_LAWS}.`);
   return texts.map((text) => {
     const law = parseLaw(text);
     if (law === undefined) throw validationError(unknownLaw(text));

@@ -1,7 +1,7 @@
 /** The secrets that a copy of seal and data from before a rotation still has, and how to replace each. */
 export const exposedAfterRotation: readonly (readonly [what: string, remedy: string])[] = [
   ['KMS key material', 'rotate the key, then lockholm key rekey'],
-  ['S3 root keys', 'lockholm key rekey to a new KMS key'],
+  ['default S3 keys', 'lockholm key rekey to a new KMS key'],
   ['access keys', 'create new ones, deactivate the old'],
   ['passwords of key stores', 'disconnect, then connect'],
   ['unattended HSM clusters', 'lockholm key rekey to a new cluster'],

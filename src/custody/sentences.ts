@@ -71,7 +71,7 @@ export function gainWords(atom: string): string {
 /** By the part of a name before its colon: docs/reference/custody.md, "Names". */
 const things = new Map([
   ['front', 'the server’s front process'],
-  ['engine', 'the key engine'],
+  ['engine', 'the server’s process that holds the keys'],
   ['volume-host', 'the volume host'],
   ['volume-key', 'the volume’s data key'],
   ['volumes', 'the volumes on'],
@@ -88,7 +88,7 @@ const things = new Map([
   ['session-key', 'the key that signs sessions'],
   ['object-key', 'the object’s own key'],
   ['credential', 'the credentials of'],
-  ['s3-root', 'the S3 root of account'],
+  ['s3-root', 'the default S3 key of account'],
   ['backup', 'backup'],
   ['hsm', 'HSM'],
   ['hsm-backup', 'HSM backup'],

@@ -101,8 +101,8 @@ test('keys are listed, and found by label or reference', async () => {
     `key-reference=${made.get('leaves')}`,
     '--verbose',
   );
-  assert.match(one, /label +leaves\n[\s\S]*leaves +may\n/);
-  assert.match(await commands.alice('key', 'list'), /stays +data +alice +- +never +0 +never-leaves/);
+  assert.match(one, /label +leaves\n[\s\S]*export +allowed\n/);
+  assert.match(await commands.alice('key', 'list'), /stays +data +alice +- +never +0 +stays in the HSMs/);
   for (const wrong of ['attr.class=secret', 'attr.colour=red', 'key-reference=0x12', 'stays'])
     assert.equal((await commands.run(['key', 'list', '--filter', wrong, ...ALICE])).code, 2);
   await commands.fails(
@@ -258,7 +258,7 @@ test('an extractable key is exported under an RSA key, with a receipt', async ()
   assert.match(printed, /lockholm custody receipt add second\.bin\.receipt/);
   assert.match(
     await commands.alice('key', 'list'),
-    /leaves +data +alice +- +exported 2 times +\d+ +as-its-blob/,
+    /leaves +data +alice +- +exported 2 times +\d+ +may have copies/,
   );
 });
 

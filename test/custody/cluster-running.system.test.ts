@@ -238,7 +238,7 @@ test('a key imported into HSMs is judged separately, with an unknown holder', as
   assert.match(found?.notes.join() ?? '', /brought into the HSMs.*fact: sole/);
   assert.match(
     subjects.find(({ name }) => name === `${id}/0x${own}`)?.notes.join() ?? '',
-    /as-its-blob.*as a readable key/,
+    /as safe as the wrapped copy.*as a readable key/,
   );
   assert.deepEqual(
     reportedCells(subjects[0], ['staff']),

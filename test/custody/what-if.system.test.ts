@@ -108,9 +108,19 @@ test('an export gives the operator the key, even with the key store disconnected
 test('a hypothetical answer says so, also when the change does not apply', async () => {
   const { code, stdout } = await server.custody('ask', 'operator', plain, '--what-if', 'disconnected');
   assert.equal(code, 3);
-  assert.match(stdout, /^What if: Disconnecting changes nothing.*\n\nYes, /);
+  assert.match(stdout, /^Yes, .*\n\nWhat if: Disconnecting changes nothing/);
   const moved = await server.custody('ask', 'operator', plain, '--what-if', 'own-hsms', 'disconnected');
-  assert.match(moved.stdout, /may have kept a copy.*\nOnly through you\. Once you reconnect/s);
+  assert.match(moved.stdout, /^Only through you\. Once you reconnect.*Nobody kept an earlier copy/s);
+});
+
+test('a hypothetical answer begins with its level, and has at most 80 words', async () => {
+  const changes = [['own-hsms'], ['own-hsms', 'disconnected', 'exported', '--stopped']];
+  for (const who of ['provider', 'US government', 'thief'])
+    for (const change of changes) {
+      const { stdout } = await server.custody('ask', who, plain, '--what-if', ...change);
+      assert.match(stdout, /^(?:Yes|No|Only through)/);
+      assert.ok(stdout.trim().split(/\s+/).length <= 80, stdout);
+    }
 });
 
 test('a supposed key keeps the policy of the real one', async () => {

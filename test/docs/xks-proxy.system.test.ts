@@ -32,7 +32,7 @@ test('the commands of the page create, change and remove a proxy', async (t) => 
   assert.match(stdout, /payroll: arn:\S+, usage decrypt/);
   assert.match(stdout, /--xks-proxy-uri-endpoint https:\/\/HOST /);
   assert.match(stdout, /which was never used/);
-  assert.match(stdout, /^Yes, for now\. The provider that calls your XKS proxy can /m);
+  assert.match(stdout, /^Yes, for now\. AWS can /m);
   assert.doesNotMatch(stdout, /Other accounts/);
   assert.match(stdout, /The proxy aws was deleted/);
 });
@@ -107,7 +107,7 @@ test('a second server runs the printed aws commands, each group in a new shell',
   const { stdout } = await run('custody', 'ask', 'xks-provider', homeKey, '--steps');
   assert.match(
     stdout,
-    /^Not known\. The provider that calls your XKS proxy may have kept.*delete it there/ms,
+    /^Not known\. AWS may have kept.*delete it there/ms,
   );
 
   const withPort = await run(

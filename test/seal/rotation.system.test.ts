@@ -105,7 +105,7 @@ test('an old copy opens nothing that is created after a rotation, and forges no 
   assert.equal((await lockholm(['seal', 'rotate', '--data', data])).code, 2);
   assert.match(
     await run('seal', 'rotate', '--yes'),
-    /generation 2.*S3 root key.*lockholm key rekey.*access keys/s,
+    /generation 2.*default S3 key.*lockholm key rekey.*access keys/s,
   );
   assert.deepEqual(readFileSync(path('seal.generation-1')), oldSeal);
   assert.equal(stateUnder(path('seal.generation-1')), undefined);
@@ -251,7 +251,7 @@ test('with custodians every change needs approval, and the report follows the ro
   await assert.rejects(site.operator('RotateSeal'), { code: 'ApprovalRequiredException' });
   const report = await run('custody', 'report', '--json');
   assert.match(report, /With a seal from before its rotation, a backup from before the custodians/);
-  assert.match(report, /opens no later secret.*S3 root key/);
+  assert.match(report, /opens no later secret.*default S3 key/);
   assert.match(report, /These access keys are older than that rotation: AKIA/);
 });
 

@@ -50,7 +50,7 @@ const linesOf = (
 
 const pathLines = (paths: readonly Path[]): readonly string[] =>
   paths.length === 0
-    ? ['', 'No party on record can do this.']
+    ? ['', 'Nobody on record can do this.']
     : paths.flatMap(({ Others, Steps }) => [
         '',
         Others.length === 0 ? 'Alone:' : `With ${joinWords(Others.map(partyWords))}:`,

@@ -33,13 +33,13 @@ export function registerReport(custody: Command): void {
       '[subject]',
       'a key (id, ARN, alias/NAME), a bucket, an object (s3://BUCKET/KEY), a volume, a snapshot or an HSM cluster (its id); without it, everything',
     )
-    .description('can they read it without you? the answer for each party, on one screen')
-    .option('--details', 'also show every party, each question separately, history, cost, declarations')
+    .description('can they read it without you? the answers for the provider, governments and others')
+    .option('--details', 'also show everyone else, each question separately, history, cost, declarations')
     .option('--html <file>', 'write the report as a self-contained HTML page')
     .option('--signed <file>', 'write the report with the server’s signature, for lockholm custody verify')
     .option(
       '--fail-if <condition>',
-      "exit with 3 if this condition is met: 'PARTY LEVEL' or worse, such as 'US government for-now'; may be repeated",
+      "exit with 3 if this condition is met: 'WHO LEVEL' or worse, such as 'US government for-now'; may be repeated",
       (value: string, before: readonly string[]) => [...before, value],
       [],
     );

@@ -43,7 +43,7 @@ export async function connectStore(
   const KeyStorePassword = await asAdmin(async (session) => {
     // A failed store must be disconnected first. The login comes before that, in case the password is wrong.
     await disconnectStore(api, before);
-    showStep('Setting the password of kmsuser');
+    showStep('Setting the password with which KMS logs in to the HSMs');
     return resetKmsUser(session);
   });
   showStep('Connecting the key store');

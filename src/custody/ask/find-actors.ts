@@ -17,7 +17,7 @@ import { declaredLaws } from '../rules/authority.ts';
 import { type Evidence, Ladder, withFacts } from './ladder.ts';
 import { jointActor, jointGroups, mainParties } from './main-parties.ts';
 
-const UNDER_EVERY_LAW = 'Parties with no declared law are assumed to be under every law.';
+const UNDER_EVERY_LAW = 'Whoever has no declared law is assumed to be under every law.';
 
 export interface FoundActors {
   readonly ladder: Ladder;

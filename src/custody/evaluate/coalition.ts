@@ -29,7 +29,7 @@ export class Classes {
 
   indexOf(party: string): number {
     const index = this.#classOf.get(party);
-    if (index === undefined) throw new TypeError(`no party ${party}`);
+    if (index === undefined) throw new TypeError(`nobody is called ${party}`);
     return index;
   }
 

@@ -89,7 +89,7 @@ const materialWords = (id: string): Html | string =>
   /^[0-9a-f]{64}$/.test(id) ? html`Key material <code>${id}</code>` : capitalize(thing(id));
 
 const holderNames: Readonly<Record<string, string>> = {
-  engine: 'the key engine (unencrypted)',
+  engine: 'the server’s process that holds the keys (unencrypted)',
   store: 'the database (encrypted)',
   outside: 'somebody outside this server',
 };

@@ -90,8 +90,8 @@ export const missingOf = ({ id, time }: DeclarationsEntry): Omitted => ({
   name: `declarations of ${toIsoTime(time)}`,
   reason:
     id === undefined
-      ? `Declarations from before ${toIsoTime(time)} may be missing from the database: the audit log has no entries of that time any more, and the list of them is gone. This report may omit parties who could have taken a copy then.`
-      : `The declarations of ${toIsoTime(time)} are missing from the database, although the audit log records them (entry ${id}): they were deleted, or the database is older than the audit log. This report omits parties who could have taken a copy then.`,
+      ? `Declarations from before ${toIsoTime(time)} may be missing from the database: the audit log has no entries of that time any more, and the list of them is gone. This report may omit people who could have taken a copy then.`
+      : `The declarations of ${toIsoTime(time)} are missing from the database, although the audit log records them (entry ${id}): they were deleted, or the database is older than the audit log. This report omits people who could have taken a copy then.`,
   empty: false,
 });
 

@@ -17,7 +17,7 @@ export const crosswalk: readonly CrosswalkRow[] = [
     awsStates:
       'Nobody, operators of the service included, can export or view key material; the service uses the key for authorised callers.',
     here: 'Whoever runs the server can read it, and nobody would notice.',
-    why: 'The S3 root or the managed key is in the engine’s memory, and the seal lies with the operator. There is no hardware that keeps root out.',
+    why: 'The default S3 key or the managed key is in the server’s memory, and the seal lies with the operator. There is no hardware that keeps root out.',
   },
   {
     arrangement: 'customer managed key',

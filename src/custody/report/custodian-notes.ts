@@ -67,7 +67,7 @@ function sealNotes(machine: Machine, credentials: readonly Credentials[]): reado
   const { rotated } = machine.seal;
   const slots = [
     ...listing(
-      'The verdicts go by the weakest slot of the seal, and keys in use are in the engine’s memory. The holders of these slots, past or present, count as one party',
+      'The verdicts go by the weakest slot of the seal, and keys in use are in the server’s memory. The holders of these slots, past or present, are assumed to act together',
       [...new Set(seals.flatMap(({ heldSlots = [] }) => heldSlots))],
     ),
     ...(seals.some(({ isDeclaredOffDisk }) => isDeclaredOffDisk)

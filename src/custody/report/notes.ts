@@ -23,7 +23,7 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
   ...(found.kind === 'hsm-cluster'
     ? [
         'This is about all keys in its HSMs that are not on record as having left them. Each key that left, or was brought in, is judged separately, together with its copies.',
-        'Among them, a key that was generated as not extractable never leaves (never-leaves). The owner of any other can export it. To see which is which, as a crypto user: lockholm hsm key list --user NAME',
+        'Among them, a key that was generated as not extractable stays in the HSMs. The owner of any other can export it. To see which is which, as a crypto user: lockholm hsm key list --user NAME',
         'It is not about session keys that applications import, unwrap, derive or create as readable, and may omit those that they wrap: the HSMs keep no complete record of those.',
       ]
     : []),
@@ -200,7 +200,7 @@ const untracedExportNote = (
 const TRUSTED_WRAP =
   'It leaves only under keys that an administrator trusts, and comes back into these HSMs only as their templates say (trusted-wrap). Its own templates do not come back with it.';
 const AS_ITS_BLOB =
-  'It is as safe as the wrapped copy and the unwrapping key (as-its-blob): unless that key never leaves and has an unwrap template that forbids it, a user of that key can unwrap the copy as a readable key of any type, and the receipts of this key do not show that.';
+  'It is as safe as the wrapped copy and the unwrapping key: unless that key never leaves and has an unwrap template that forbids it, a user of that key can unwrap the copy as a readable key of any type, and the receipts of this key do not show that.';
 
 const unreachableClusters = ({ holdings, silent }: Collected): readonly string[] =>
   holdings.flatMap(({ cluster }) => (cluster.extractable ? (silent.get(cluster.id) ?? []) : []));

@@ -38,7 +38,7 @@ const kindWords: Readonly<Record<SubjectKind, string>> = {
   volume: 'volume',
   snapshot: 'snapshot',
   resource: 'resource',
-  's3-root': 'S3 root of the account',
+  's3-root': 'default S3 key of the account',
   'hsm-cluster': 'HSM cluster',
   'hsm-key': 'key of an HSM cluster',
 };

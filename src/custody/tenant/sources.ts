@@ -101,7 +101,7 @@ function requireJudgeable({ name, account, under }: FoundSubject, { facts }: Col
   const outsiders = facts.facts.filter((fact) => fact.fact === 'party' && fact.kind === 'other-account');
   if (facts.facts.length > MAX_FACTS || outsiders.length > MAX_OUTSIDERS)
     throw new SubjectError(
-      `${name} involves too many keys or parties: ask about single objects, or ask the operator`,
+      `${name} involves too many keys or people: ask about single objects, or ask the operator`,
     );
 }
 

@@ -82,7 +82,7 @@ async function storeInHsms(clients: Clients, file: TourFile, way: WayId): Promis
     inStore,
     secrets: [
       ...cluster.secrets,
-      { name: 'the first password of kmsuser', bytes: Buffer.from(store.password) },
+      { name: 'the first password of the key store', bytes: Buffer.from(store.password) },
     ],
     cluster: () => cluster.describe(),
     disconnectStore: () => disconnect(clients.kms, store.id),

@@ -82,16 +82,24 @@ const typeOf = ({ attributes: each }: KeyInfo): string =>
 function exportStatus(key: KeyInfo): string {
   if (usageOf(key) === 'public') return '-';
   if (key.exports > 0) return `exported ${key.exports} times`;
-  if (key.extractable) return 'may';
-  return key.neverExtractable ? 'never' : 'no';
+  if (key.extractable) return 'allowed';
+  return key.neverExtractable ? 'never' : 'no longer';
 }
 
-const protectionOf = (key: KeyInfo): string => (usageOf(key) === 'public' ? '-' : key.protection);
+/** `--json` has the names, which scripts rely on. */
+const protectionWords: Readonly<Record<KeyInfo['protection'], string>> = {
+  'never-leaves': 'stays in the HSMs',
+  'trusted-wrap': 'needs a trusted key',
+  'as-its-blob': 'may have copies',
+};
+
+const protectionOf = (key: KeyInfo): string =>
+  usageOf(key) === 'public' ? '-' : protectionWords[key.protection];
 
 /** Prints a table with one row per key. */
 export const printKeys = (keys: readonly KeyInfo[]): void =>
   printTable(
-    ['KEY', 'LABEL', 'FOR', 'OWNER', 'SHARED WITH', 'LEAVES', 'USES', 'PROTECTION', 'TYPE'],
+    ['KEY', 'LABEL', 'FOR', 'OWNER', 'SHARED WITH', 'EXPORT', 'USES', 'PROTECTION', 'TYPE'],
     keys.map((key) => [
       keyReference(key.handle),
       key.label,
@@ -115,9 +123,9 @@ export function printKey(key: KeyInfo): void {
     ['owner', key.owner],
     ...(key.sharedWith.length === 0 ? [] : [['shared with', key.sharedWith.join(', ')] as const]),
     ['origin', `${originOf(key)}, ${new Date(key.created).toISOString()}`],
-    ['lineage', key.lineage],
+    ['origin id', `${key.lineage} (the same for all copies of the key)`],
     ['check value', Buffer.from(key.checkValue).toString('hex')],
-    ['leaves', exportStatus(key)],
+    ['export', exportStatus(key)],
     ['protection', protectionOf(key)],
     ...['trusted', 'wrap-with-trusted'].flatMap((name) =>
       key.attributes[name] ? [[name, 'true'] as const] : [],

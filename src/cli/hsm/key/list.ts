@@ -20,7 +20,7 @@ See "Rules of earlier versions" in docs/use/hsm.md.
 `;
 
 const LEAVES_HELP = `
-LEAVES is "may" for an extractable key, and "never" for one that was generated as not extractable.
+EXPORT is "allowed" for an extractable key, and "never" for one that was generated as not extractable.
 It is "no" for a key that cannot leave now, but came from outside or was extractable before.`;
 
 export function registerList(key: Command): void {

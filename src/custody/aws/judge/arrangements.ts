@@ -157,7 +157,7 @@ export const protectionWords: Readonly<Record<Protection, ProtectionWords>> = {
     material: 'Your HSMs, which AWS hosts',
     use: 'Yes, even if the store is disconnected: KMS keeps the password',
     seen: 'Only in logs that pass through AWS',
-    cutOff: 'Yes, by changing the password of kmsuser in the HSMs. Your own access ends too',
+    cutOff: 'Yes, by changing the password with which KMS logs in to the HSMs. Your own access ends too',
   },
   external: {
     name: 'External key (XKS)',

@@ -33,7 +33,7 @@ export const findingRows: Readonly<Record<FindingKind, FindingRow>> = {
   },
   imported: {
     title: 'Other imported keys',
-    why: 'KMS has the key material as it has that of any key, and an unknown party may have a copy.',
+    why: 'KMS has the key material as it has that of any key, and somebody unknown may have a copy.',
     next: 'Find out who has copies of the imported keys, and forbid new imports with a guardrail policy.',
     needs: ['keys'],
   },

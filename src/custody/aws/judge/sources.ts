@@ -72,7 +72,7 @@ export const lawFacts: readonly DatedFact[] = [
   },
   {
     about: 'Transfers from the EU',
-    says: 'Without an adequacy decision, encryption suffices for storage if only the exporter, or a party that it trusts in the EEA or an adequate country, has the keys. No technical measure is known if the provider needs the plaintext.',
+    says: 'Without an adequacy decision, encryption suffices for storage if only the exporter, or somebody whom it trusts in the EEA or an adequate country, has the keys. No technical measure is known if the provider needs the plaintext.',
     source: 'EDPB Recommendations 01/2020, version 2, use cases 1 and 6',
     dated: 'June 2021',
   },
