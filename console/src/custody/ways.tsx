@@ -15,6 +15,10 @@ const dollars = new Intl.NumberFormat('en', {
 
 export const PRICES = 'Lockholm charges nothing. The prices are what AWS would charge each month.';
 
+/** AWS sells nothing like the last way. */
+const priceOf = ({ Id, MonthlyCents }: EncryptionWay): string =>
+  Id === 'own-server' ? '' : `${dollars.format(MonthlyCents / 100)} on AWS`;
+
 /** The page on which a way begins. The others begin with commands. */
 const starts: Readonly<Partial<Record<WayId, string>>> = {
   'default-key': '/buckets/_create',
@@ -44,7 +48,7 @@ export function WayTable({ comparison: { Parties, Ways }, choice }: WayTableProp
         <tr>
           <th scope="col">
             <strong>Way to encrypt</strong>
-            <Line text="for a new key" price="a month" />
+            <Line text="for a new key" price="AWS’s monthly fee" />
           </th>
           {Parties.map(({ Actor, Name, Role }, column) => (
             <th key={Actor} scope="col" className={look(column)}>
@@ -59,7 +63,7 @@ export function WayTable({ comparison: { Parties, Ways }, choice }: WayTableProp
           <tr key={way.Id}>
             <th scope="row">
               <strong>{choice ? <WayStart way={way} /> : way.Name}</strong>
-              <Line text={way.About} price={`${dollars.format(way.MonthlyCents / 100)} on AWS`} />
+              <Line text={way.About} price={priceOf(way)} />
               {!choice && (
                 <RowVerdicts
                   all={way.Ratings.map((rating, i) => ({ ...rating, Name: Parties[i]?.Name ?? '' }))}

@@ -77,7 +77,7 @@ export function nextParagraphs(found: AskCustodyResponse, hint: string): readonl
   const { Answer, Because, Noticed, Assumed, Next, After } = found;
   const [, next] = answerParagraphs([Answer, Because, Noticed], Next, After?.Answer);
   const step = After ? `${next} ${hint}`.trim() : next;
-  return [Assumed, Assumed && After ? step?.replace(/^Next:/, 'Otherwise, next:') : step].filter(
+  return [Assumed, Assumed && After ? step?.replace(/^Next:/, 'Otherwise:') : step].filter(
     (text) => text !== undefined,
   );
 }

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { firstConcern, WHY_HSMS_DO_NOT_HELP } from '../../core/levels.ts';
-import { setUpWords } from '../../core/set-up-words.ts';
+import { isUndeclared, setUpWords } from '../../core/set-up-words.ts';
 import type { CompareEncryptionResponse } from '../../core/shapes/lockholm.ts';
 import { addProfileOptions } from '../api-profile.ts';
 import { withTarget } from '../command-line.ts';
@@ -25,7 +25,7 @@ export function registerCompare(custody: Command): void {
       ...found.Warnings.flatMap((warning) => [...paragraph(`WARNING: ${warning}`, width), '']),
       `Can they read the data of account ${found.Account} without you?`,
       ...(isTenant(options) ? [] : ['This is the first account. For another one, use its --profile.']),
-      ...paragraph(setUpWords(found.SetUp), width),
+      ...(isUndeclared(found.SetUp) ? [] : paragraph(setUpWords(found.SetUp), width)),
       '',
       ...textTable(comparisonRows(found), width),
       '',

@@ -19,9 +19,9 @@ that they unwrap or derive, may come back weaker: ${references.join(' ')}
 See "Rules of earlier versions" in docs/use/hsm.md.
 `;
 
-const LEAVES_HELP = `
+const EXPORT_HELP = `
 EXPORT is "allowed" for an extractable key, and "never" for one that was generated as not extractable.
-It is "no" for a key that cannot leave now, but came from outside or was extractable before.`;
+It is "no longer" for a key that cannot leave now, but came from outside or was extractable before.`;
 
 export function registerList(key: Command): void {
   const command = key
@@ -33,7 +33,7 @@ export function registerList(key: Command): void {
     .option('--max-items <count>', 'list at most so many (default: all)', parseCount)
     .option('--starting-token <token>', 'the next_token of the previous page', parseCount)
     .option('--verbose', 'show all attributes of each key')
-    .addHelpText('after', LEAVES_HELP);
+    .addHelpText('after', EXPORT_HELP);
   setAnswerAction(addLoginOptions(command), async (options: Options) => {
     const all = await withUserSession(options, ({ connection }) => findKeys(connection, options.filter));
     const { startingToken: start = 0, maxItems = all.length } = options;
