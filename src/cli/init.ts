@@ -1,7 +1,8 @@
 import { existsSync } from 'node:fs';
 import { type Command, Option } from 'commander';
-import { messageOf } from '../core/errors.ts';
-import { EXIT_FAILURE, EXIT_USAGE, Failure } from './failure.ts';
+import { addShareOption, givenShares } from './backup/bucket.ts';
+import { parseInstant } from './backup/restore.ts';
+import { EXIT_USAGE, Failure } from './failure.ts';
 import { terminal } from './hsm/prompt.ts';
 import { completeAnswers, readAnswers } from './init/answers.ts';
 import { layoutFor } from './init/layout.ts';
@@ -14,10 +15,18 @@ import {
   writtenSettings,
 } from './init/preflight.ts';
 import { type Answers, questions, unaskedSettings } from './init/questions.ts';
-import { nodeSteps, type Step, serverSteps } from './init/steps.ts';
+import { nodeSteps, runSteps, serverSteps } from './init/steps.ts';
 import { showNextSteps, showSecrets, showSharedDisks, startCommand } from './init/summary.ts';
 import { print, quoteForShell } from './output.ts';
 import { givenFlags } from './program.ts';
+
+interface Options {
+  readonly dryRun?: boolean;
+  readonly anotherNode?: boolean;
+  readonly restore?: string;
+  readonly at?: number;
+  readonly share?: readonly string[];
+}
 
 /** Registers `lockholm init`: docs/operate/production.md, and docs/internals/decisions/task-commands.md#setting-up-a-server. */
 export function registerInit(program: Command): void {
@@ -30,19 +39,28 @@ export function registerInit(program: Command): void {
     .option('--answers <file>', 'answers as YAML, by the names of these flags')
     .option('--dry-run', 'check the answers and show what would be written')
     .option('--another-node', 'set up a further node, from copies of the first one’s settings and seal')
+    .option('--restore <recovery-folder>', 'replace a lost machine: docs/operate/lost-machines.md')
+    .option('--at <time>', 'with --restore: go back to the last point up to this time', parseInstant)
     .addHelpText(
       'after',
       '\nThe other settings of lockholm serve can be given too. See docs/operate/production.md.',
     )
     .allowExcessArguments();
+  addShareOption(command);
   for (const { key, takes, text } of questions) command.option(`--${key} ${takes}`, text);
   for (const { key, takes } of unaskedSettings) command.addOption(new Option(`--${key} ${takes}`).hideHelp());
-  command.action(async ({ dryRun = false, anotherNode }: { dryRun?: boolean; anotherNode?: boolean }) => {
+  command.action(async ({ dryRun = false, anotherNode, restore, at, share }: Options) => {
     refuseArguments(command.args);
     const flags = givenFlags(command);
     const given = readAnswers(
       Object.fromEntries(command.options.map((each) => [each.name(), flags[each.attributeName()]])),
     );
+    if (restore !== undefined) {
+      // This loads the services, which a new server needs only in its own process.
+      const { restoreServer } = await import('./init/restore.ts');
+      return restoreServer(restore, given, { isDryRun: dryRun, at, findShares: givenShares(command) });
+    }
+    if (at !== undefined || share !== undefined) throw new Failure('--at and --share need --restore.', EXIT_USAGE);
     await (anotherNode ? addNode(given, dryRun) : createServer(given, dryRun));
   });
 }
@@ -92,22 +110,4 @@ async function addNode({ folder, ...others }: Answers, isDryRun: boolean): Promi
   if (!existsSync(layout.unit)) await requireFreePorts(site);
   await runSteps(nodeSteps(site), isDryRun);
   if (!isDryRun) print(`\nNext:\n  ${startCommand(layout)}`);
-}
-
-async function runSteps(steps: readonly Step[], isDryRun: boolean): Promise<void> {
-  print(isDryRun ? 'Nothing is changed. Without --dry-run, this creates:' : 'Creating:');
-  // The service's user must be able to pass through new folders. Every secret has an explicit mode.
-  if (!isDryRun) process.umask(0o022);
-  for (const [what, where, run] of steps) {
-    print(`  ${what.padEnd(12)}${where}`);
-    try {
-      if (!isDryRun) await run();
-    } catch (error) {
-      throw new Failure(
-        `${messageOf(error)}\nMend that, and repeat the command: it continues here.`,
-        EXIT_FAILURE,
-        error,
-      );
-    }
-  }
 }

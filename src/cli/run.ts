@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import { parseSignedFile, type SignedFile } from '../operator/custodians/documents.ts';
 import { needsReview } from '../platform/service/custodians/actions.ts';
 import type { OperatorName, OperatorOutput } from '../platform/service/operator/api.ts';
+import { showPromoted } from './backup/promote.ts';
 import { readText } from './custodians/files.ts';
 import { callUnchecked } from './operator-client.ts';
 import { collectArchive } from './orders/archive.ts';
@@ -41,6 +42,7 @@ const followUps: { readonly [Name in OperatorName]?: FollowUp<OperatorOutput<Nam
   ApproveSettings: () =>
     print('Settings that can be reloaded are in force. Restart the server for the others.'),
   ProduceOrder: ({ OrderId }, data, path) => collectArchive(data, OrderId, path),
+  PromoteServer: (promoted, data) => showPromoted(promoted, data),
   PutRules: () => print('The rules are in force.'),
   AddSealSlot: (state) => showChanged(state),
   RemoveSealSlot: (state) => showChanged(state),

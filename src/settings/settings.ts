@@ -37,7 +37,7 @@ export function loadSettings(sources: SettingSources): Settings {
   const names = { env: settingRows.map((known) => known.env), keys: settingRows.map(({ key }) => key) };
   refuseUnknownVariables(env, names);
   const file = flags.config ?? env[CONFIG_VARIABLE];
-  const inFile = file === undefined ? new Map<string, SettingInput>() : readYaml(file, cwd, names);
+  const inFile = file === undefined ? new Map<string, SettingInput>() : readYaml(file, cwd, names, sources.configFolder);
   const values: Record<string, unknown> = {};
   const problems: string[] = [];
   for (const setting of settingRows) {
@@ -87,21 +87,24 @@ function refuseOpenDev(settings: Settings): void {
   ]);
 }
 
-/** Returns the certificates, keys and passwords that the server reads from files of the operator. */
+/** Returns the certificates, keys and passwords that the server reads from files of the operator, by their settings. */
+export const namedFilesByName = (settings: Settings) => ({
+  tlsCert: settings.tlsCert,
+  tlsKey: settings.tlsKey,
+  xksTlsCert: settings.xksTlsCert,
+  xksTlsKey: settings.xksTlsKey,
+  xksClientCa: settings.xksClientCa,
+  storePasswordFile: settings.storePasswordFile,
+  objectsCa: settings.objectsCa,
+  objectsCredentials: settings.objectsCredentials,
+  backupCa: settings.backupCa,
+  backupCredentials: settings.backupCredentials,
+  attestationRoots: settings.attestationRoots,
+});
+
+/** Returns the paths of `namedFilesByName` that are set. */
 export const namedFiles = (settings: Settings): readonly string[] =>
-  [
-    settings.tlsCert,
-    settings.tlsKey,
-    settings.xksTlsCert,
-    settings.xksTlsKey,
-    settings.xksClientCa,
-    settings.storePasswordFile,
-    settings.objectsCa,
-    settings.objectsCredentials,
-    settings.backupCa,
-    settings.backupCredentials,
-    settings.attestationRoots,
-  ].filter((path) => path !== null);
+  Object.values(namedFilesByName(settings)).filter((path) => path !== null);
 
 /** Deep-freezes the settings in place and returns them. */
 export function freezeSettings(settings: Settings): Settings {

@@ -43,7 +43,7 @@ export function refuseUnknownVariables(env: Readonly<NodeJS.ProcessEnv>, names: 
 }
 
 /** Returns a YAML file's values by key. Throws SettingsError if it is unreadable, malformed or has unknown keys. */
-export function readYaml(file: string, cwd: string, names: Names): ReadonlyMap<string, SettingInput> {
+export function readYaml(file: string, cwd: string, names: Names, folder?: string): ReadonlyMap<string, SettingInput> {
   const path = resolve(cwd, file);
   const lines = new LineCounter();
   const document = parseDocument(readText(path), { lineCounter: lines, prettyErrors: false });
@@ -66,7 +66,7 @@ export function readYaml(file: string, cwd: string, names: Names): ReadonlyMap<s
     }
     found.set(name, {
       raw: value?.toJS(document),
-      folder: dirname(path),
+      folder: folder ?? dirname(path),
       place: (inner) => `${inner.length === 0 ? place : at(offsetOf(document, [name, ...inner]))}: ${name}`,
     });
   }
@@ -96,6 +96,8 @@ export interface SettingSources {
   readonly flags: Readonly<Record<string, string | undefined>>;
   readonly env: Readonly<NodeJS.ProcessEnv>;
   readonly cwd: string;
+  /** The base of relative paths in a copy of the file. Default: the folder that the file is in. */
+  readonly configFolder?: string;
 }
 
 /** The flag comes first, because it overrides the variable. */

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { copyName, numberedName, pointName } from '../../src/backup/repository/repository.ts';
 import { endRestore } from '../../src/backup/restore/finish.ts';
+import { lockPartialFolder } from '../../src/backup/restore/partial-folder.ts';
 import { readPendingRestore, verifyRestored } from '../../src/backup/restore/pending-restore.ts';
 import { type RestoreOptions, restoreBackup } from '../../src/backup/restore/restore.ts';
 import { TargetBucket } from '../../src/backup/restore/target-bucket.ts';
@@ -58,8 +59,17 @@ test('a target that is in use or cannot be created is refused, and unchanged', a
   await refuses({ database: answering({}) }, /database db is not empty/);
   await refuses({ volumeData: backup }, /not empty: volumes are restored into a new folder/);
   await refuses({ volumeData: join(data, 'host') }, /a folder of its own/);
+  using _lock = lockPartialFolder(data);
+  await refuses({}, /another restore into \S+ is running/);
+});
+
+test('a restore that was killed can be run again', async (t) => {
+  const { restore, folder, data } = await backupOf(t);
   await mkdir(join(folder, '.data.restoring'));
-  await refuses({}, /unless another restore is running/);
+  await writeFile(join(folder, '.data.restoring/store.db'), 'half written');
+  await writeFile(join(folder, '.data.restoring.lock'), '');
+  await restore({});
+  assert.ok(await readPendingRestore(data));
 });
 
 test('a backup for another seal, or of a later or an earlier version, is refused', async (t) => {

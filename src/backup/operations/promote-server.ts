@@ -1,3 +1,4 @@
+import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf, validationError } from '../../core/errors.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
 import { joinChanges } from '../../platform/database/table.ts';
@@ -8,7 +9,11 @@ import { unknownBackupsId } from '../restore/finish.ts';
 import type { RestoreRecord } from '../restore/suspension.ts';
 import { restoreTable } from '../restore/suspension.ts';
 import type { BackupParts } from '../status.ts';
+import { type Backup, POINT_IS_WAITING } from '../write/backup.ts';
 import { resumption } from './resume-account.ts';
+
+const FIRST_POINT_MS = 120_000;
+const RETRY_MS = 250;
 
 /** Makes a restored server the real one. If it is interrupted, it can be called again. */
 export const promoteServer = (parts: BackupParts) =>
@@ -57,9 +62,9 @@ export const promoteServer = (parts: BackupParts) =>
         throw validationError(`This server was promoted already, as ${restore.value.promoted}.`);
       await parts.goLive();
       // This point stops the old server, so it must be durable before any account is resumed.
-      if ((await continuous?.save()) === false)
+      if (continuous !== undefined && !(await saveFirstPoint(continuous)))
         throw validationError(
-          `The repository cannot be written: ${continuous?.state.problem}. Repair that, and run this command again.`,
+          `The repository cannot be written: ${continuous.state.problem ?? POINT_IS_WAITING}. Repair that, and run this command again.`,
         );
       if (UpToDate) {
         await retryConflicts(async () => {
@@ -80,6 +85,15 @@ export const promoteServer = (parts: BackupParts) =>
       };
     },
   });
+
+/** The first point may wait for HSMs that are starting, or for a leader. That is not a failure of the repository. */
+async function saveFirstPoint(backup: Backup): Promise<boolean> {
+  for (const deadline = performance.now() + FIRST_POINT_MS; ; await delay(RETRY_MS)) {
+    if (await backup.save()) return true;
+    const { problem = POINT_IS_WAITING } = backup.state;
+    if (problem !== POINT_IS_WAITING || performance.now() > deadline) return false;
+  }
+}
 
 const notRestored = () => validationError('This server was not restored, so there is nothing to promote.');
 

@@ -26,6 +26,8 @@ export interface PendingRestore {
   readonly store?: 'filled' | 'in-place' | 'kept';
   /** Set if the restore has filled the folder of a new volume host: its id, and the ids of its images. */
   readonly volumeHost?: { readonly id: string; readonly images: readonly string[] };
+  /** The people who may request the promotion, if the server has custodians. They serve only as advice. */
+  readonly custodians?: readonly string[];
   readonly clusters: readonly ClusterImage[];
   /** What the first start authenticates, as rows with content and MAC in hexadecimal. */
   readonly proofs: readonly (Omit<Row, 'content' | 'mac'> & Readonly<Record<'content' | 'mac', string>>)[];

@@ -3,7 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { refuseEarlierBackup, refuseEarlierFolder } from '../../convert/earlier-folder.ts';
 import { KEPT_FILE, readSegments } from '../../convert/segments/read-segments.ts';
 import { encodeRecords } from '../../convert/segments/records.ts';
@@ -15,7 +15,7 @@ import type { EncodedEvent } from '../../platform/audit/contract.ts';
 import type { BucketSettings } from '../../platform/bucket/settings.ts';
 import type { Database } from '../../platform/database/postgres/database.ts';
 import { requireEmpty } from '../../platform/database/postgres/loader.ts';
-import { openReadOnly } from '../../platform/database/sqlite/inspect.ts';
+import { openReadOnly, openUnverifiedRows } from '../../platform/database/sqlite/inspect.ts';
 import type { StoreLoader } from '../../platform/database/sqlite/loader.ts';
 import { openDiskMap, openStoreLoader } from '../../platform/database/sqlite/loader.ts';
 import { isEarlierSchema } from '../../platform/database/sqlite/migrate.ts';
@@ -32,6 +32,7 @@ import {
 import { openDataFolder } from '../../platform/files/data-folder.ts';
 import { syncFolder } from '../../platform/files/durable-file.ts';
 import { ignoreMissing } from '../../platform/files/missing-files.ts';
+import { RULES_ROW, rulesTable } from '../../platform/service/custodians/rules.ts';
 import { decodeState, domainRow } from '../../seal/domain-keys/state-row.ts';
 import type { SealedPoint } from '../../seal/state.ts';
 import type { ClusterImage } from '../../services/cloudhsm/index.ts';
@@ -50,13 +51,14 @@ import { hasDisks, type RestoredVolumes, restoreVolumes } from '../volumes/resto
 import type { WantedContent, WantedRef } from './content.ts';
 import { findWanted, restoreContent } from './content.ts';
 import { toLaterCall } from './later-calls.ts';
+import { lockPartialFolder, partialFolder } from './partial-folder.ts';
 import type { PendingRestore } from './pending-restore.ts';
 import { restoreProof } from './pending-restore.ts';
 import type { RestorePlan } from './plan.ts';
 import { lastCompleteTime, planRestore, waitForContent } from './plan.ts';
 import { readClaim, TargetBucket } from './target-bucket.ts';
 import { syncTree, TargetFiles } from './target-files.ts';
-import { moveRows, requireNoLocalData } from './target-store.ts';
+import { findLoadedRestore, moveRows, requireNoLocalData } from './target-store.ts';
 import { TargetVolumes } from './target-volumes.ts';
 
 export interface RestoreOptions {
@@ -68,6 +70,8 @@ export interface RestoreOptions {
   readonly tables: readonly Table<object>[];
   /** Milliseconds since the epoch. Default: the newest point. */
   readonly at?: number | undefined;
+  /** Rejects if damage hides the newest point, instead of restoring an earlier one. */
+  readonly needsNewest?: boolean;
   /** An unused prefix that takes the content of objects, instead of the data folder. */
   readonly objectBucket?: BucketSettings | undefined;
   /** An empty database that takes the rows. The data folder is then that of the first node. */
@@ -101,27 +105,30 @@ export interface Restored {
 }
 
 const MAX_NAMED = 1000;
+const UNKNOWN_LOSSES = 'the list of what the interrupted restore lacked: lockholm admin storage check names such objects';
 
 /** The folder gets its name only when it is complete, so if this rejects, nothing was changed. */
 export async function restoreBackup(options: RestoreOptions): Promise<Restored> {
   const { data, backup, database } = options;
   refuseEarlierBackup(backup);
-  if (database) await requireEmpty(database, database.name);
   const found = await stat(data).catch(ignoreMissing);
   if (found !== undefined && (!found.isDirectory() || (await readdir(data)).length > 0))
     throw new BackupError(
       'target',
       `${data} exists and is not empty: a backup is restored into a new folder. Nothing was changed`,
     );
-  const partial = join(dirname(data), `.${basename(data)}.restoring`);
-  await mkdir(partial, { mode: 0o700 }).catch(({ code }: NodeJS.ErrnoException) => {
-    const advice =
-      code === 'EEXIST'
-        ? 'remove it unless another restore is running'
-        : 'its parent must exist and be writable';
-    throw new BackupError('target', `${partial} cannot be created (${code}): ${advice}`);
-  });
+  using _lock = lockPartialFolder(data);
+  const partial = partialFolder(data);
+  const loaded = database && (await findLoadedRestore(partial, database));
+  if (loaded) {
+    await renameDurably(partial, data);
+    return { pendingRestore: loaded, losses: [UNKNOWN_LOSSES] };
+  }
+  if (database) await requireEmpty(database, database.name);
   using bucket = options.objectBucket && new TargetBucket(options.objectBucket, partial);
+  await bucket?.discardInterrupted(partial);
+  await rm(partial, { recursive: true, force: true });
+  await mkdir(partial, { mode: 0o700 });
   let volumes: TargetVolumes | undefined;
   try {
     if (options.volumeData !== undefined) volumes = await TargetVolumes.open(options.volumeData, data);
@@ -133,9 +140,7 @@ export async function restoreBackup(options: RestoreOptions): Promise<Restored> 
     await syncTree(partial);
     await volumes?.finish();
     if (database) await moveRows(partial, database, restored.pendingRestore);
-    // This replaces an empty folder, but fails for any other (rename(2)).
-    await rename(partial, data);
-    await syncFolder(dirname(data));
+    await renameDurably(partial, data);
     return restored;
   } catch (error) {
     if (existsSync(partial)) await Promise.all([bucket?.discard(), volumes?.discard()]);
@@ -143,6 +148,12 @@ export async function restoreBackup(options: RestoreOptions): Promise<Restored> 
   } finally {
     await rm(partial, { recursive: true, force: true });
   }
+}
+
+/** This replaces an empty folder, but fails for any other (rename(2)). */
+async function renameDurably(partial: string, data: string): Promise<void> {
+  await rename(partial, data);
+  await syncFolder(dirname(data));
 }
 
 const repositoryOf = ({ repository, backup }: RestoreOptions): Repository =>
@@ -180,6 +191,11 @@ async function restorePoint(
   const plan = await planRestore(repository, at);
   const point = plan.target.summary;
   if (isEarlierSchema(point.schema)) throw new EarlierFormError(`the backup ${path}`);
+  if (options.needsNewest && plan.damage.length > 0)
+    throw new BackupError(
+      'damaged',
+      `${plan.damage[0]} in ${path}: use another copy of the backup, or go back with --at ${new Date(point.time).toISOString()}. Nothing was changed`,
+    );
   const losses = [...plan.damage, ...point.staleClusters.map(staleClusterText)];
   options.chosen?.(point.time, losses);
   using store = openStoreLoader(storePath(files.folder));
@@ -235,6 +251,7 @@ async function restorePoint(
       path,
       time: point.time,
       newestPoint: isNewest ? plan.target.hash : null,
+      ...(await findCustodians(files.folder)),
       clusters,
       proofs,
       ...(options.isRecovery && { isRecovery: true }),
@@ -248,6 +265,12 @@ async function restorePoint(
     keepsVolumeHost: volumes === undefined && (await hasDisks(files.folder)),
     lastComplete: wanted.entries('').next().done ? undefined : await lastCompleteTime(repository, point),
   };
+}
+
+async function findCustodians(folder: string): Promise<Pick<PendingRestore, 'custodians'>> {
+  using rows = openUnverifiedRows(storePath(folder));
+  const people = (await rows.get(rulesTable, RULES_ROW))?.value.rules.people;
+  return people ? { custodians: people.map(({ name }) => name) } : {};
 }
 
 function readSealedPoint(folder: string, { seal: generation = 1, time }: Point): SealedPoint {

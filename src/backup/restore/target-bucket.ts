@@ -1,5 +1,8 @@
 /** Restores the content of objects into an unused prefix of a bucket. */
 
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { ignoreMissing } from '../../platform/files/missing-files.ts';
 import type { BucketSettings } from '../../platform/bucket/settings.ts';
 import type { Row } from '../../platform/database/contract.ts';
 import { openReadOnly } from '../../platform/database/sqlite/inspect.ts';
@@ -20,6 +23,7 @@ import type { Repository } from '../repository/repository.ts';
 import type { TargetFiles } from './target-files.ts';
 
 const UPLOADS_AT_ONCE = 8;
+const MAX_MARKER_BYTES = 4096;
 
 export class TargetBucket implements Disposable {
   readonly #bucket: ContentBucket;
@@ -36,9 +40,24 @@ export class TargetBucket implements Disposable {
     const { client } = this.#bucket;
     const marker = encodeMarker(newMarker());
     await checkUnused(client);
+    files.write(RESTORED_MARKER, 0, marker);
     if (!(await client.put(MARKER_KEY, marker, { ifAbsent: true }))) throw notEmpty(client);
     this.#isClaimed = true;
-    files.write(RESTORED_MARKER, 0, marker);
+  }
+
+  /** Empties the prefix if a restore into `folder` has claimed it and was killed. No server has used such a prefix. */
+  async discardInterrupted(folder: string): Promise<void> {
+    const claimed = await readFile(join(folder, RESTORED_MARKER)).catch(ignoreMissing);
+    if (claimed === undefined) return;
+    const marker = await this.#bucket.client.get(MARKER_KEY, MAX_MARKER_BYTES);
+    if (marker !== undefined && claimed.equals(marker)) await this.#empty();
+  }
+
+  /** The marker goes last. */
+  async #empty(): Promise<void> {
+    const { client } = this.#bucket;
+    for await (const { key } of client.list('content/')) await client.remove(key);
+    await client.remove(MARKER_KEY);
   }
 
   /** Starts to store small content. `flush` reports failures. */
@@ -63,14 +82,12 @@ export class TargetBucket implements Disposable {
     if (this.#failure !== undefined) throw this.#failure.error;
   }
 
-  /** Removes what a failed restore has written, as far as the store allows. The marker goes last. */
+  /** Removes what a failed restore has written, as far as the store allows. */
   async discard(): Promise<void> {
     await Promise.all(this.#uploads);
     if (!this.#isClaimed) return;
-    const { client } = this.#bucket;
     try {
-      for await (const { key } of client.list('content/')) await client.remove(key);
-      await client.remove(MARKER_KEY);
+      await this.#empty();
     } catch {
       // The next restore reports that the prefix is not empty.
     }

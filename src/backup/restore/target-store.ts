@@ -12,7 +12,7 @@ import { openSqliteStore } from '../../platform/database/sqlite/store.ts';
 import { storePath, TILES_FOLDER } from '../../platform/files/data-files.ts';
 import { hasVolumeHost, listDisks } from '../../services/ec2/index.ts';
 import { generationOf } from '../../services/s3/index.ts';
-import { BackupError } from '../errors.ts';
+import { BackupError, ignoreDamage } from '../errors.ts';
 import type { Point } from '../repository/point.ts';
 import type { WantedContent } from './content.ts';
 import { isOfSingleServer, type PendingRestore, readPendingRestore } from './pending-restore.ts';
@@ -49,9 +49,7 @@ export async function requireNoLocalData(
 /** Moves the rows and tiles of a restored folder into an empty database. */
 export async function moveRows(folder: string, database: Database, { id }: PendingRestore): Promise<void> {
   await using closing = new AsyncDisposableStack();
-  closing.defer(async () => {
-    for (const suffix of ['', '-wal', '-shm']) await rm(storePath(folder) + suffix, { force: true });
-  });
+  closing.defer(() => removeRows(folder));
   const store = closing.adopt(await openSqliteStore(storePath(folder)), (open) => open.close());
   await moveBundles(folder, database);
   await loadRows(
@@ -59,6 +57,18 @@ export async function moveRows(folder: string, database: Database, { id }: Pendi
     closing.adopt(await store.cut(), (cut) => cut.close()),
     id,
   );
+}
+
+async function removeRows(folder: string): Promise<void> {
+  for (const suffix of ['', '-wal', '-shm']) await rm(storePath(folder) + suffix, { force: true });
+}
+
+/** If a restore was killed after `moveRows` had committed, completes its folder and returns it. */
+export async function findLoadedRestore(folder: string, database: Database): Promise<PendingRestore | undefined> {
+  const pendingRestore = await readPendingRestore(folder).catch(ignoreDamage);
+  if (pendingRestore === undefined || (await lastRestore(database))?.id !== pendingRestore.id) return undefined;
+  await removeRows(folder);
+  return pendingRestore;
 }
 
 /**

@@ -4,6 +4,9 @@ import type { Archive } from '../repository/archive.ts';
 import type { Point } from '../repository/point.ts';
 import type { VolumeAge } from '../volumes/changes.ts';
 
+/** The `problem` of a backup whose repository works, but whose next point is slow. */
+export const POINT_IS_WAITING = 'a point is waiting for the database, an engine or an HSM';
+
 export interface BackupState {
   /** Why the repository is not up to date. */
   readonly problem?: string;

@@ -14,7 +14,7 @@ import { BackupError } from '../errors.ts';
 import { accessThrough, repositoryProcess } from '../repository/access.ts';
 import type { Archive } from '../repository/archive.ts';
 import type { Point } from '../repository/point.ts';
-import type { Backup, BackupState, BackupWriter } from './backup.ts';
+import { type Backup, type BackupState, type BackupWriter, POINT_IS_WAITING } from './backup.ts';
 import { drainingWriter } from './drain.ts';
 import type { BackupSession, SessionParts } from './session.ts';
 import { openSession, readHead } from './session.ts';
@@ -147,7 +147,7 @@ export class ContinuousBackup implements Backup {
     const idleMs = this.#parts.source.isNode ? LEADER_WAIT_MS : STALL_MS;
     const isSaved = await this.#wait(this.#writePoint, { idleMs });
     if (!isSaved && this.#isAvailable)
-      this.#report('a point is waiting for the database, an engine or an HSM');
+      this.#report(POINT_IS_WAITING);
     return isSaved;
   }
 

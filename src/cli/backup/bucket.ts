@@ -11,7 +11,7 @@ import { type Flags, givenFlags } from '../program.ts';
 import type { ServeFlag } from '../serve.ts';
 import { decryptShares } from '../unseal.ts';
 
-type FindShares = (state: SealState) => Promise<readonly string[]>;
+export type FindShares = (state: SealState) => Promise<readonly string[]>;
 
 /** The server's settings that commands need. Each function merges flags, environment and settings file. */
 export interface BackupSettings {
@@ -44,7 +44,10 @@ export const addBucketOptions = (command: Command, settings: BackupSettings): Co
   );
 
 export const addSealOptions = (command: Command, settings: BackupSettings): Command =>
-  addFlags(command, settings, SEAL_FLAGS).option(
+  addShareOption(addFlags(command, settings, SEAL_FLAGS));
+
+export const addShareOption = (command: Command): Command =>
+  command.option(
     '--share <file>',
     'for a seal with a quorum, once per custodian: a decrypted share, or a key from age-keygen',
     (file: string, files: readonly string[] = []) => [...files, file],

@@ -1,4 +1,8 @@
 import type { Command } from 'commander';
+import type { PendingRestore } from '../../backup/restore/pending-restore.ts';
+import { printable } from '../../core/printable.ts';
+import { restoreCommand } from '../../hsm/client/address.ts';
+import type { OperatorOutput } from '../../platform/service/operator/api.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson, quoteForShell } from '../output.ts';
@@ -22,15 +26,47 @@ export function registerPromote(backup: Command): void {
     async ({ data, json, upToDate = false, ...options }: Options) => {
       if (await writeRequest(data, 'PromoteServer', { UpToDate: upToDate }, options)) return;
       const promoted = await callOperator(data, 'PromoteServer', { UpToDate: upToDate });
-      if (json) return printJson(promoted);
-      print(`This server continues from ${promoted.RestoredTo}.`);
-      print(
-        promoted.SuspendedAccounts.length === 0
-          ? 'All accounts are resumed.'
-          : 'Review and resume each account:',
-      );
-      for (const id of promoted.SuspendedAccounts)
-        print(`  lockholm account resume ${id} --data ${quoteForShell(data)}`);
+      if (json) printJson(promoted);
+      else await showPromoted(promoted, data);
     },
   );
+}
+
+/** Prints the result of a promotion, and what is left for the operator and the tenants to do. */
+export async function showPromoted(
+  { RestoredTo, SuspendedAccounts }: OperatorOutput<'PromoteServer'>,
+  data: string,
+): Promise<void> {
+  print(`This server continues from ${RestoredTo}.`);
+  print(SuspendedAccounts.length === 0 ? 'All accounts are resumed.' : 'Review and resume each account:');
+  for (const id of SuspendedAccounts) print(`  lockholm account resume ${id} --data ${quoteForShell(data)}`);
+  const { HsmClusters, KeyStores } = await callOperator(data, 'GetStatus', {});
+  const waiting = HsmClusters.filter(
+    ({ ClusterId, Elsewhere, Start }) =>
+      !Elsewhere && Start === 'attended' && KeyStores.some((store) => store.ClusterId === ClusterId),
+  );
+  if (waiting.length > 0) print('The owner of each key store opens its HSMs, on this machine:');
+  for (const { ClusterId, AccountId, Region } of waiting)
+    print(`  ${restoreCommand(ClusterId, Region)}  # account ${AccountId}`);
+}
+
+/**
+ * Returns the lines for a shell that promote a restored server. With custodians they write the file `request`, and have
+ * it signed. `flags` select the server. Both are quoted already, and `flags` begins with a space.
+ */
+export function promotionCommands(
+  { newestPoint, custodians = [] }: PendingRestore,
+  flags: string,
+  request: string,
+): readonly string[] {
+  const promote = `lockholm backup promote${newestPoint === null ? '' : ' --up-to-date'}${flags}`;
+  // Nothing has authenticated these names yet.
+  const [first, ...others] = custodians.map((name) => quoteForShell(printable(name)));
+  if (first === undefined) return [promote];
+  const approve = `lockholm custodians approve ${request} --key SSH-KEY`;
+  return [
+    `${promote} --request ${request} --by ${first} --reason 'Restore from the backup'  # or by ${others.join(', ')}`,
+    `${approve}  # the requester, and each approver but the last`,
+    `${approve} --run${flags}  # the last approver`,
+  ];
 }

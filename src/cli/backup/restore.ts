@@ -26,6 +26,7 @@ import {
   settingFlags,
 } from './bucket.ts';
 import { addObjectOptions, type ObjectOptions, objectBucketOf, objectFlags } from './object-options.ts';
+import { promotionCommands } from './promote.ts';
 
 interface Options extends ObjectOptions {
   readonly data: string;
@@ -71,7 +72,7 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
       const postgres =
         store === null
           ? undefined
-          : closing.adopt(await connect(store, storePasswordFile), (open) => open.close());
+          : closing.adopt(await connectToRestore(store, storePasswordFile), (open) => open.close());
       const seal = settings.seal(settingFlags(self));
       const client = isBucketUrl(folder) ? openClient(folder, self, settings) : undefined;
       const repository = client && bucketRepository(client, await openCipher(self, settings));
@@ -138,30 +139,26 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
     });
 }
 
-const connect = (url: string, passwordFile: string | null) =>
+/** Opens the database that a restore fills, and creates its schema. */
+export const connectToRestore = (url: string, passwordFile: string | null) =>
   connectToStore(url, passwordFile, async (address) =>
     (await import('../../platform/database/postgres/store.ts')).openPostgresStore(address),
   );
 
-function parseInstant(given: string): number {
+/** Parses the value of `--at` into milliseconds since the epoch. Throws InvalidArgumentError. */
+export function parseInstant(given: string): number {
   const time = Date.parse(given);
   if (/^\d{4}-\d\d-\d\dT[\d:.]{5,18}(?:Z|[+-]\d\d:\d\d)$/.test(given) && Number.isFinite(time)) return time;
   throw new InvalidArgumentError('Give a time with its zone, such as 2026-11-24T15:45:00Z.');
 }
 
 function nextSteps(
-  {
-    newestPoint,
-    path,
-    time,
-    seal: generation,
-    store,
-    isFinal,
-  }: PendingRestore & { readonly isFinal: boolean },
+  restore: PendingRestore & { readonly isFinal: boolean },
   seal: string,
   options: Options,
   flags: string,
 ): readonly string[] {
+  const { newestPoint, path, time, seal: generation, store, isFinal } = restore;
   const { data, config, volumeData } = options;
   const where = `--data ${quoteForShell(data)}`;
   const storeFlag = options.store === undefined ? '' : ` --store ${options.store === '' ? "''" : 'URL'}`;
@@ -174,7 +171,8 @@ function nextSteps(
         '  systemctl restart lockholm  # first put any new folder, database or prefix in its settings',
       ]
     : [`${serve} --backup ${quoteForShell(path)} &`, `  lockholm admin wait ${where}`];
-  const replace = [...start, `  lockholm backup promote --up-to-date ${where}`];
+  const promote = promotionCommands(restore, ` ${where}`, 'promote.json').map((line) => `  ${line}`);
+  const replace = [...start, ...promote];
   const restored = [
     store === undefined
       ? `Restored into ${data}.`
@@ -199,7 +197,7 @@ function nextSteps(
       ? [
           'This went back in time: revoked access and destroyed keys are back, and later keys and locks are gone.',
           'To keep it, stop the old server, start this one with a new repository (docs/operate/backup.md), and run:',
-          `  lockholm backup promote ${where}`,
+          ...promote,
         ]
       : [
           `To replace the old server, if that stopped within a minute of ${isoTime(time)}:`,

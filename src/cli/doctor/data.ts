@@ -1,6 +1,7 @@
 /** Checks that the data would survive the loss of a disk, and that the thief of one could not read it. */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { parseDocument } from 'yaml';
 import { readLastDrill } from '../../backup/drill-record.ts';
 import { DAY_MS } from '../../core/clock.ts';
 import { namesOf } from '../../custody/report/party-names.ts';
@@ -8,6 +9,7 @@ import { isBucketUrl } from '../../platform/bucket/settings.ts';
 import { isInMemory, shareDisk } from '../../platform/files/disks.ts';
 import { openingSlots, otherSeals, type SealState } from '../../seal/state.ts';
 import type { Settings } from '../../settings/settings.ts';
+import { recoveryFiles, SEAL_COPY, SETTINGS_COPY } from '../init/recovery-folder.ts';
 import { quoteForShell } from '../output.ts';
 import { type Check, type Checkup, needsServer, note, problem } from './check.ts';
 
@@ -66,6 +68,27 @@ const sealCopy: Check = (checkup) => {
     beside !== undefined && problem(`${copy} is on the same disk as ${beside}.`, move),
     isInMemory(copy) && problem(`${copy} is in memory, and a reboot erases it.`, move),
   ];
+};
+
+/** A restore with other values of these would use an outdated backup, or none. */
+const PLACES_OF_DATA = ['backup', 'backup-endpoint', 'store'];
+
+/** `lockholm init --restore` needs these copies. They can be compared only while their disk is connected. */
+const recoveryCopies: Check = ({ settings, file }) => {
+  const { recoveryFolder: folder } = settings;
+  if (folder === null || !existsSync(join(folder, SEAL_COPY))) return false;
+  const files = [...(file ? [{ copy: SETTINGS_COPY, path: file }] : []), ...recoveryFiles(settings)];
+  return files.map(({ copy: name, path }) => {
+    const copy = join(folder, name);
+    const renew = `install -m 600 ${quoteForShell(path)} ${quoteForShell(copy)}`;
+    if (!existsSync(path)) return false;
+    if (!existsSync(copy)) return problem(`A restore needs ${path}, which has no copy in ${folder}.`, renew);
+    const [present, copied] = [readFileSync(path), readFileSync(copy)];
+    if (present.equals(copied)) return false;
+    const places = (text: Buffer) => PLACES_OF_DATA.map((key) => parseDocument(String(text)).get(key)).join();
+    const level = name === SETTINGS_COPY && places(present) === places(copied) ? note : problem;
+    return level(`${copy} differs from ${path}, so a restore would undo that change.`, renew);
+  });
 };
 
 const hasChanged = ({ Generation, Slots, RemovedSlots }: SealState): boolean =>
@@ -143,6 +166,7 @@ export const dataChecks = {
   data: dataFolder,
   seal,
   'seal-copy': sealCopy,
+  recovery: recoveryCopies,
   backup,
   'hsm-backup': hsmBackup,
   drill,

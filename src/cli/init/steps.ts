@@ -7,6 +7,7 @@ import { chmod, constants, mkdir, open, readFile, rm, stat, symlink } from 'node
 import { dirname, join } from 'node:path';
 import { stringify } from 'yaml';
 import { IDENTITY_FILE } from '../../backup/repository/repository.ts';
+import { messageOf } from '../../core/errors.ts';
 import { assertDefined, FIRST_ACCOUNT, HOME_REGION } from '../../core/ids.ts';
 import { credentialsSection } from '../../operator/accounts/aws-files.ts';
 import { authorityPath } from '../../operator/tls/authority-files.ts';
@@ -16,18 +17,39 @@ import { usersNotePath } from '../../seal/supervisor/owner.ts';
 import { backupBucket } from '../../settings/backup.ts';
 import { formatFile } from '../custodians/files.ts';
 import { draftRequest } from '../custodians/request.ts';
-import { Failure } from '../failure.ts';
+import { EXIT_FAILURE, Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
+import { print } from '../output.ts';
 import { runAsService, whileServing } from './first-start.ts';
 import { userSettingsLink } from './layout.ts';
 import type { Plan, Site } from './plan.ts';
 import { namesIn } from './preflight.ts';
+import { recoveryFiles, SEAL_COPY, SETTINGS_COPY } from './recovery-folder.ts';
 import { addServiceUser, findServiceUser, prometheusText, unitText, writtenFolders } from './service.ts';
 
 export type Step = readonly [what: string, where: string, run: () => Promise<void> | void];
 
-const PRIVATE = 0o600;
+export const PRIVATE = 0o600;
 const PUBLIC = 0o644;
+
+/** Lists the steps and runs them. Rejects with Failure. */
+export async function runSteps(steps: readonly Step[], isDryRun: boolean): Promise<void> {
+  print(isDryRun ? 'Nothing is changed. Without --dry-run, this creates:' : 'Creating:');
+  // The service's user must be able to pass through new folders. Every secret has an explicit mode.
+  if (!isDryRun) process.umask(0o022);
+  for (const [what, where, run] of steps) {
+    print(`  ${what.padEnd(12)}${where}`);
+    try {
+      if (!isDryRun) await run();
+    } catch (error) {
+      throw new Failure(
+        `${messageOf(error)}\nMend that, and repeat the command: it continues here.`,
+        EXIT_FAILURE,
+        error,
+      );
+    }
+  }
+}
 
 /** Returns the steps for a new server, or the first of several nodes. */
 export function serverSteps(plan: Plan): readonly Step[] {
@@ -57,7 +79,7 @@ export function nodeSteps(site: Site): readonly Step[] {
 /** A copy of the first node's seal folder has both of these. */
 const sealFiles = ({ settings: { seal } }: Site): readonly string[] => [seal, usersNotePath(seal)];
 
-const userSteps = (site: Site): readonly Step[] =>
+export const userSteps = (site: Site): readonly Step[] =>
   site.layout.isSystem && !findServiceUser(site) ? [['user', 'lockholm', () => addServiceUser(site)]] : [];
 
 const fileStep = (what: string, path: string, text: string): Step => [
@@ -66,7 +88,7 @@ const fileStep = (what: string, path: string, text: string): Step => [
   () => ensureFile(path, text, PUBLIC),
 ];
 
-function serviceSteps(site: Site): readonly Step[] {
+export function serviceSteps(site: Site): readonly Step[] {
   const { layout, settings } = site;
   const link = userSettingsLink();
   const linkSettings = async () => {
@@ -83,10 +105,10 @@ function serviceSteps(site: Site): readonly Step[] {
 }
 
 /** Creates a file, unless an earlier run has. Rejects if it has other content. */
-async function ensureFile(path: string, content: string, mode: number): Promise<void> {
+export async function ensureFile(path: string, content: string | Buffer, mode: number): Promise<void> {
   await mkdir(dirname(path), { recursive: true, mode: 0o755 });
   if (!existsSync(path)) await createFileDurably(path, content, mode);
-  else if ((await readFile(path, 'utf8')) !== content)
+  else if (!(await readFile(path)).equals(Buffer.from(content)))
     throw new Failure(`${path} exists with other content, and is never overwritten. Move it away.`);
 }
 
@@ -95,7 +117,8 @@ const NO_LINK = constants.O_RDONLY | constants.O_NOFOLLOW;
 const readServiceFile = (path: string): Promise<string> =>
   readFile(path, { encoding: 'utf8', flag: NO_LINK });
 
-async function makePrivate(path: string, mode: number, user?: { uid: number; gid: number }): Promise<void> {
+/** Sets the mode and, if one is given, the owner. It follows no link. */
+export async function makePrivate(path: string, mode: number, user?: { uid: number; gid: number }): Promise<void> {
   await using file = await open(path, NO_LINK);
   if (user !== undefined) await file.chown(user.uid, user.gid);
   await file.chmod(mode);
@@ -116,7 +139,7 @@ async function prepareRecoveryFolder({ recovery }: Plan): Promise<void> {
 }
 
 /** Gives the service its folders, and lets it read its settings but not change them. */
-async function prepareFolders(site: Site): Promise<void> {
+export async function prepareFolders(site: Site): Promise<void> {
   const user = findServiceUser(site);
   if (user !== undefined) await makePrivate(site.layout.settings, 0o640, { ...user, uid: 0 });
   for (const folder of writtenFolders(site.settings)) {
@@ -144,7 +167,7 @@ async function createRepository(plan: Plan): Promise<void> {
 /** The copy exists before any data does. */
 async function createSeal(plan: Plan): Promise<void> {
   const { seal, data } = plan.settings;
-  const copy = join(plan.recovery, 'seal');
+  const copy = join(plan.recovery, SEAL_COPY);
   if (!existsSync(seal)) {
     if (existsSync(copy) || namesIn(data).length > 0)
       throw new Failure(
@@ -153,11 +176,9 @@ async function createSeal(plan: Plan): Promise<void> {
     await runAsService(plan, 'seal', 'create', seal);
   }
   await ensureFile(copy, await readServiceFile(seal), PRIVATE);
-  await ensureFile(
-    join(plan.recovery, 'lockholm.yaml'),
-    await readFile(plan.layout.settings, 'utf8'),
-    PRIVATE,
-  );
+  const others = [{ copy: SETTINGS_COPY, path: plan.layout.settings }, ...recoveryFiles(plan.settings)];
+  for (const file of others.filter(({ path }) => existsSync(path)))
+    await ensureFile(join(plan.recovery, file.copy), await readFile(file.path), PRIVATE);
 }
 
 /** Only a running server can issue an access key, and draft a request that is bound to it. */

@@ -10,9 +10,10 @@ import { print, printTable, quoteForShell } from '../output.ts';
 import { findSettingsFile } from '../settings-file.ts';
 import { findInstalledFile, type Layout } from './layout.ts';
 import type { Plan } from './plan.ts';
+import { recoveryFiles } from './recovery-folder.ts';
 
 /** Warns of places that are on one disk, but should be apart. */
-export function showSharedDisks({ settings, backup, recovery }: Plan): void {
+export function showSharedDisks({ settings, backup, recovery }: Pick<Plan, 'settings' | 'backup' | 'recovery'>): void {
   const { seal, data, store } = settings;
   const shared = [
     findDataBeside(seal, settings) !== undefined && '--seal',
@@ -33,16 +34,20 @@ export function startCommand({ isSystem, unit, settings }: Layout): string {
     : `loginctl enable-linger && systemctl --user enable --now ${quoteForShell(unit)}`;
 }
 
-/** Lists the commands that complete the server. */
-export function showNextSteps({ layout, rules, recovery, settings }: Plan): void {
-  const request = quoteForShell(layout.request);
+/** Returns the line that makes commands find this server, unless they do already. */
+export function selectCommands(layout: Layout): readonly string[] {
   const found = findSettingsFile(undefined) ?? findInstalledFile();
   const isFound =
     found !== undefined && existsSync(found) && realpathSync(found) === realpathSync(layout.settings);
+  return isFound ? [] : [`export LOCKHOLM_CONFIG=${quoteForShell(layout.settings)}  # commands would find another server`];
+}
+
+/** Lists the commands that complete the server. */
+export function showNextSteps({ layout, rules, recovery, settings }: Plan): void {
+  const request = quoteForShell(layout.request);
   const signers = rules?.people.map(({ name }) => name).join(', ');
   const lines = [
-    !isFound &&
-      `export LOCKHOLM_CONFIG=${quoteForShell(layout.settings)}  # commands would find another server`,
+    ...selectCommands(layout),
     startCommand(layout),
     signers &&
       `lockholm custodians approve ${request} --key SSH-KEY  # ${signers}, within ${REQUEST_DAYS} days`,
@@ -68,10 +73,11 @@ export function showSecrets({ settings, recovery, rules }: Plan): void {
     ['seal', settings.seal, server],
     ['copy of the seal', join(recovery, 'seal'), 'a security officer, in a safe: no backup has it'],
     ['root access key', join(recovery, 'credentials'), 'the owner of the first account, off this machine'],
+    ['copies of the files below', recoveryFiles(settings).length > 0 && recovery, 'with the copy of the seal'],
     ['key for TLS', settings.tlsKey ?? authorityKeyPath(settings.data), server],
     ['database password', settings.storePasswordFile, server],
     ['key of the objects’ bucket', settings.objectsCredentials, server],
-    ['key of the backup’s bucket', settings.backupCredentials, `${server}, and the safe: a restore needs it`],
+    ['key of the backup’s bucket', settings.backupCredentials, server],
     ['private SSH keys', rules && 'not known to the server', 'each custodian alone'],
   ] as const;
   print('');

@@ -128,6 +128,7 @@ async function runApproved(
   file: string,
   call: OperatorCall,
 ): Promise<unknown> {
+  if (await isRepetition(covered, input, file)) return covered.operation.run(input, call, null);
   const stored = await loadRules(covered);
   const approved = await checkRequest(covered, stored, input, file, call);
   const { statement, signatures, approvers } = approved;
@@ -151,6 +152,21 @@ async function runApproved(
   const output = await covered.operation.run(input, approvedCall, null);
   if (!isSpent) await commit({});
   return output;
+}
+
+/**
+ * Whether the request was spent on this very call, which needs no approval any more. That is so for a promotion that was
+ * interrupted after its commit, and the operator must be able to complete it with the same command.
+ */
+async function isRepetition(
+  { rows, operation, coverage }: CoveredOperation,
+  input: JsonObject,
+  content: string,
+): Promise<boolean> {
+  if (!coverage.isExempt?.(input)) return false;
+  const { statement } = (await import('./verify.ts')).parseSignedFile(content);
+  const spent = (await rows.get(actionTable, statement.id))?.value.statement;
+  return spent?.operation === operation.name && isDeepStrictEqual(spent.input, input);
 }
 
 /** A request must be unspent, signed by the right people for this call, and still a true description of it. */

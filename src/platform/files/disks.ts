@@ -27,6 +27,10 @@ export const shareDisk = (one: string, other: string): boolean =>
 export const isInMemory = (path: string): boolean =>
   ['tmpfs', 'ramfs', 'devtmpfs'].includes(mountOf(path)?.type ?? '');
 
+/** Whether a disk is mounted at exactly this absolute path. */
+export const isMountPoint = (path: string): boolean =>
+  existsSync(path) && mountOf(path)?.point === realpathSync(path);
+
 function disksOf(path: string): readonly string[] {
   const mount = mountOf(path);
   if (mount === undefined) return [String(statSync(existingPart(path)).dev)];

@@ -7,7 +7,8 @@ const INSERT_ROWS =
   'INSERT INTO lockholm.stored_row SELECT * FROM unnest($1::text[], $2::text[], $3::bigint[], $4::bytea[], $5::bytea[])';
 const COLUMNS = ['table', 'id', 'version', 'content', 'mac'] as const;
 
-async function hasData(database: Queryable): Promise<boolean> {
+/** Whether a server has used the database, or a restore has filled it. It MUST have the schema. */
+export async function hasData(database: Queryable): Promise<boolean> {
   const sql = '(SELECT FROM lockholm.stored_row LIMIT 1) UNION ALL SELECT FROM lockholm.log_head';
   return (await database.query(sql)).length > 0;
 }

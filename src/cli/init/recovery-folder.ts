@@ -1,0 +1,38 @@
+/**
+ * The files that a replacement machine needs besides the backup: the seal, the settings, and every certificate, key and
+ * password that the settings name. `lockholm init` copies them to the recovery folder, `lockholm doctor` compares the
+ * copies, and `lockholm init --restore` puts them back.
+ */
+import { type Settings, namedFilesByName } from '../../settings/settings.ts';
+import { settingRows } from '../../settings/table.ts';
+import { DEFAULT_FILE } from '../settings-file.ts';
+
+export const SEAL_COPY = 'seal';
+export const SETTINGS_COPY = DEFAULT_FILE;
+
+export interface NamedFile {
+  /** The name of its copy in the recovery folder. It follows the setting, so that the file may move. */
+  readonly copy: string;
+  readonly path: string;
+  /** The setting that has the path, unless that is a list. */
+  readonly setting?: keyof Settings;
+}
+
+/** Returns the files that the settings name, except for the seal. */
+export function recoveryFiles(settings: Settings): readonly NamedFile[] {
+  const paths: Partial<Record<keyof Settings, string | null>> = {
+    ...namedFilesByName(settings),
+    hsmHostKey: settings.hsmHost && settings.hsmHostKey,
+    volumeHostKey: settings.volumeHost && settings.volumeHostKey,
+  };
+  return [
+    ...settingRows.flatMap(({ name, key }) => {
+      const path = paths[name];
+      return path ? { copy: key, path, setting: name } : [];
+    }),
+    ...settings.hsmHosts.map(({ address: { host, port }, key }) => ({
+      copy: `hsm-host-key-${host.replace(/[^\w.-]/g, '_')}-${port}`,
+      path: key,
+    })),
+  ];
+}

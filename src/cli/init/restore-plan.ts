@@ -1,0 +1,120 @@
+/** Works out what `lockholm init --restore` has to do on this machine. Nothing here writes. */
+import { existsSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
+import { readPendingRestore } from '../../backup/restore/pending-restore.ts';
+import { findUntrustedPart } from '../../core/trusted-path.ts';
+import { isBucketUrl } from '../../platform/bucket/settings.ts';
+import { storePath } from '../../platform/files/data-files.ts';
+import { isMountPoint } from '../../platform/files/disks.ts';
+import { loadSettings, type Settings } from '../../settings/settings.ts';
+import { connectToStore } from '../database.ts';
+import { EXIT_USAGE, Failure } from '../failure.ts';
+import { asUsageError } from '../settings-file.ts';
+import { layoutFor } from './layout.ts';
+import type { Site } from './plan.ts';
+import { checkSite, namesIn, requireFreePorts } from './preflight.ts';
+import { type Answers, passedSettings } from './questions.ts';
+import { type NamedFile, recoveryFiles, SEAL_COPY, SETTINGS_COPY } from './recovery-folder.ts';
+
+export interface RestorePlan extends Site {
+  readonly recovery: string;
+  readonly backup: string;
+  /** The settings that differ from their file, by key. */
+  readonly changes: Readonly<Record<string, string>>;
+  /** The named files that this machine lacks. */
+  readonly missingFiles: readonly NamedFile[];
+  /** Like `settings`, but with the copies in the recovery folder in place of the files that this machine lacks. */
+  readonly readable: Settings;
+  /** `backup`: the data must be restored. `restored`: an earlier run has done that. `survived`: it was not lost. */
+  readonly source: 'backup' | 'restored' | 'survived';
+}
+
+const refusal = (text: string): Failure => new Failure(`${text} Nothing was changed.`, EXIT_USAGE);
+
+/** Rejects with Failure unless the recovery folder, the flags and this machine allow a restore. */
+export async function planRestore(path: string, { folder, ...given }: Answers): Promise<RestorePlan> {
+  const [layout, recovery] = [layoutFor(folder), resolve(path)];
+  const other = Object.keys(given).find((key) => passedSettings.every((row) => row.key !== key));
+  if (other !== undefined) throw refusal(`--restore takes only settings, and --${other} is not one.`);
+  // Settings that this machine still has are at least as new as their copy.
+  const config = existsSync(layout.settings) ? layout.settings : join(recovery, SETTINGS_COPY);
+  if (!existsSync(config))
+    throw refusal(`${recovery} has no ${SETTINGS_COPY}: name the recovery folder that lockholm init wrote.`);
+  const changes: Record<string, string> = { 'recovery-folder': recovery };
+  for (const [key, answer = ''] of Object.entries(given)) changes[key] = answer;
+  const load = () => loadWithChanges(config, dirname(layout.settings), changes);
+  let settings = load();
+  // A restored folder gets its name by a rename, which cannot replace a mount point.
+  if (isMountPoint(settings.data) && namesIn(settings.data).every(isOfNestedRestore)) {
+    changes.data = join(settings.data, 'data');
+    settings = load();
+  }
+  const missingFiles = recoveryFiles(settings).filter((file) => !existsSync(file.path));
+  const readable = withCopies(settings, recovery, missingFiles);
+  requireTrusted(config, settings);
+  const backup = requireBackup(settings);
+  checkSite({ layout, settings: withoutFiles(settings, missingFiles) });
+  const source = await findSource(readable);
+  if (source === 'backup' || !existsSync(layout.unit)) await requireFreePorts({ layout, settings });
+  return { layout, settings, recovery, backup, changes, missingFiles, readable, source };
+}
+
+const isOfNestedRestore = (name: string): boolean => name === 'data' || name.startsWith('.data.');
+
+function loadWithChanges(config: string, configFolder: string, changes: RestorePlan['changes']): Settings {
+  const flags = Object.fromEntries(passedSettings.map(({ name, key }) => [name, changes[key]]));
+  return asUsageError(() => loadSettings({ flags: { ...flags, config }, env: {}, cwd: '/', configFolder }));
+}
+
+function withCopies(settings: Settings, recovery: string, missing: readonly NamedFile[]): Settings {
+  const seal: NamedFile = { copy: SEAL_COPY, path: settings.seal, setting: 'seal' };
+  const files = [...(existsSync(seal.path) ? [] : [seal]), ...missing];
+  const lost = files.find(({ copy }) => !existsSync(join(recovery, copy)));
+  if (lost !== undefined)
+    throw refusal(`The settings name ${lost.path}, but neither it nor ${join(recovery, lost.copy)} exists.`);
+  const paths = files.flatMap(({ setting, copy }) => (setting ? [[setting, join(recovery, copy)]] : []));
+  return { ...settings, ...Object.fromEntries(paths) };
+}
+
+/** The restore writes these files, and gives them to the service itself. */
+const withoutFiles = (settings: Settings, files: readonly NamedFile[]): Settings => ({
+  ...settings,
+  ...Object.fromEntries(files.flatMap(({ setting }) => (setting ? [[setting, null]] : []))),
+});
+
+/** The restore tries the seal, and so runs the program that the settings name. */
+function requireTrusted(config: string, { sealCommand, sealPkcs11 }: Settings): void {
+  const part = sealCommand !== null || sealPkcs11 !== null ? findUntrustedPart(config) : undefined;
+  if (part !== undefined)
+    throw refusal(`${config} names a program for the seal, but another user can change ${part}.`);
+}
+
+function requireBackup({ backup }: Settings): string {
+  if (backup === null) throw refusal('The settings name no backup: give it with --backup.');
+  if (!isBucketUrl(backup) && namesIn(backup).length === 0)
+    throw refusal(`${backup} has no backup: mount its disk, or name its place with --backup.`);
+  return backup;
+}
+
+async function findSource(settings: Settings): Promise<RestorePlan['source']> {
+  const { data, store, storePasswordFile } = settings;
+  if ((await readPendingRestore(data)) !== undefined) return 'restored';
+  const hasSurvived =
+    store === null ? existsSync(storePath(data)) : await isInUse(store, storePasswordFile, data);
+  if (hasSurvived) return 'survived';
+  if (namesIn(data).length > 0)
+    throw refusal(`${data} is not empty: stop the server, and move that folder away.`);
+  return 'backup';
+}
+
+/** Whether the database has the rows of a server, other than those that an interrupted restore into `data` has loaded. */
+const isInUse = (url: string, passwordFile: string | null, data: string): Promise<boolean> =>
+  connectToStore(url, passwordFile, async (address) => {
+    const { isNewDatabase } = await import('../../platform/database/postgres/migrate.ts');
+    const { Database } = await import('../../platform/database/postgres/database.ts');
+    const { hasData } = await import('../../platform/database/postgres/loader.ts');
+    const { partialFolder } = await import('../../backup/restore/partial-folder.ts');
+    if (existsSync(partialFolder(data)) || (await isNewDatabase(address))) return false;
+    const database = new Database(address);
+    return hasData(database).finally(() => database.close());
+  });

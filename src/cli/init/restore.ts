@@ -1,0 +1,191 @@
+/**
+ * `lockholm init --restore` sets up the replacement of a lost machine: docs/operate/lost-machines.md.
+ *
+ * The data comes first. Restoring it proves that the seal and the backup belong together, and it appears under its name
+ * only when it is complete, so bad input leaves nothing behind. Each later step can be repeated, and the unit is the
+ * last, so no service starts a half-made server.
+ */
+import { spawnSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { mkdir, readFile, rmdir } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { bucketRepository } from '../../backup/repository/bucket.ts';
+import { RepositoryCipher } from '../../backup/repository/cipher.ts';
+import { readPendingRestore } from '../../backup/restore/pending-restore.ts';
+import { restoreBackup } from '../../backup/restore/restore.ts';
+import { printable } from '../../core/printable.ts';
+import { allTables } from '../../operator/subsystems.ts';
+import { BucketClient } from '../../platform/bucket/client.ts';
+import { isBucketUrl } from '../../platform/bucket/settings.ts';
+import { isoTime } from '../../platform/service/operator/shapes.ts';
+import { openBackupKey } from '../../seal/supervisor/backup-key.ts';
+import { requireSealOpens } from '../../seal/supervisor/restore-check.ts';
+import { contentBucketOf } from '../../services/s3/index.ts';
+import { backupBucket } from '../../settings/backup.ts';
+import type { FindShares } from '../backup/bucket.ts';
+import { promotionCommands } from '../backup/promote.ts';
+import { connectToRestore } from '../backup/restore.ts';
+import { DeclarationsFile } from '../custody/declarations-file.ts';
+import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../failure.ts';
+import { print, printNotice, quoteForShell } from '../output.ts';
+import { progressLine, readableSize } from '../progress.ts';
+import type { Site } from './plan.ts';
+import { namesIn } from './preflight.ts';
+import type { Answers } from './questions.ts';
+import { SEAL_COPY, SETTINGS_COPY } from './recovery-folder.ts';
+import { planRestore, type RestorePlan } from './restore-plan.ts';
+import { findServiceUser } from './service.ts';
+import {
+  ensureFile,
+  makePrivate,
+  PRIVATE,
+  prepareFolders,
+  runSteps,
+  type Step,
+  serviceSteps,
+  userSteps,
+} from './steps.ts';
+import { selectCommands, showSharedDisks, startCommand } from './summary.ts';
+
+export interface RestoreOptions {
+  readonly isDryRun: boolean;
+  /** Milliseconds since the epoch. Default: the newest point. */
+  readonly at: number | undefined;
+  readonly findShares: FindShares;
+}
+
+/** Rejects with an error for the operator. If that is about the input, nothing was changed. */
+export async function restoreServer(recovery: string, given: Answers, options: RestoreOptions): Promise<void> {
+  const plan = await planRestore(recovery, given);
+  const { source, settings } = plan;
+  const place = settings.store ?? settings.data;
+  if (source !== 'backup' && options.at !== undefined && !(await isRestoredTo(settings.data, options.at)))
+    throw new Failure(`${place} has data, so --at cannot apply. Nothing was changed.`, EXIT_USAGE);
+  if (source === 'survived') print(`${place} still has its data, so the backup is not restored.`);
+  // The service's user must be able to pass through new folders. Every secret has an explicit mode.
+  process.umask(0o022);
+  if (source === 'backup' && options.isDryRun) print(`The data would be restored from ${plan.backup}.`);
+  else if (source === 'backup') await restoreData(plan, options);
+  await runSteps(machineSteps(plan), options.isDryRun);
+  if (options.isDryRun) return;
+  await showNextSteps(plan);
+  showSharedDisks(plan);
+}
+
+async function isRestoredTo(data: string, at: number): Promise<boolean> {
+  const pending = await readPendingRestore(data);
+  return pending?.newestPoint === null && pending.time <= at;
+}
+
+async function restoreData({ readable, backup }: RestorePlan, { at, findShares }: RestoreOptions) {
+  const { data, store, storePasswordFile } = readable;
+  await using closing = new AsyncDisposableStack();
+  const postgres =
+    store === null
+      ? undefined
+      : closing.adopt(await connectToRestore(store, storePasswordFile), (open) => open.close());
+  const bucket = backupBucket(readable);
+  const client = bucket && closing.adopt(new BucketClient(bucket), (open) => open.close());
+  const repository =
+    client && bucketRepository(client, new RepositoryCipher(await openBackupKey(readable, findShares)));
+  const line = progressLine();
+  const { pendingRestore, losses, volumeTimes } = await withParentOf(data, () =>
+    restoreBackup({
+      backup,
+      repository,
+      data,
+      at,
+      tables: allTables,
+      objectBucket: contentBucketOf(readable),
+      database: postgres?.database,
+      needsNewest: at === undefined,
+      // A point in a bucket could not have been read with another seal.
+      ...(!client && { checkSeal: async (point) => void (await requireSealOpens(readable, point, findShares)) }),
+      progress: (bytes) => line.show(`${readableSize(bytes)} read`),
+    }),
+  ).finally(() => line.end());
+  print(`Restored the state of ${isoTime(pendingRestore.time)} into ${store ?? data}.`);
+  for (const [id, time] of Object.entries(volumeTimes ?? {}))
+    print(`${printable(id)} is detached, and has its content of ${isoTime(time)}.`);
+  for (const loss of losses) printNotice(`LOST: ${printable(loss)}`);
+  if (losses.length > 0) process.exitCode = EXIT_INCOMPLETE;
+}
+
+/** Creates the folders above `path`, and removes them again if `work` fails. */
+async function withParentOf<T>(path: string, work: () => Promise<T>): Promise<T> {
+  const first = await mkdir(dirname(path), { recursive: true, mode: 0o755 });
+  try {
+    return await work();
+  } catch (error) {
+    for (let made = dirname(path); first && made.length >= first.length; made = dirname(made))
+      await rmdir(made).catch(() => undefined);
+    throw error;
+  }
+}
+
+function machineSteps(plan: RestorePlan): readonly Step[] {
+  const { layout, settings, missingFiles } = plan;
+  const files = [{ copy: SEAL_COPY, path: settings.seal }, ...missingFiles];
+  return [
+    ...userSteps(plan),
+    ['settings', layout.settings, () => writeSettings(plan)],
+    ...files.map(
+      ({ copy, path }): Step => [copy === SEAL_COPY ? 'seal' : 'file', path, () => putBack(plan, copy, path)],
+    ),
+    ['data', settings.data, () => giveToService(plan)],
+    // A machine that has lost only a disk keeps its unit.
+    ...serviceSteps(plan).filter(([, where]) => !existsSync(where)),
+  ];
+}
+
+async function writeSettings(plan: RestorePlan): Promise<void> {
+  const { layout, recovery, changes } = plan;
+  if (!existsSync(layout.settings))
+    await ensureFile(layout.settings, await readFile(join(recovery, SETTINGS_COPY)), PRIVATE);
+  const file = await DeclarationsFile.open(layout.settings);
+  for (const [key, value] of Object.entries(changes)) file.set(key, value);
+  await file.write();
+  await prepareFolders(plan);
+}
+
+/** A file that has survived is kept, because it may be newer than its copy. */
+async function putBack(plan: RestorePlan, copy: string, path: string): Promise<void> {
+  if (!existsSync(path)) await ensureFile(path, await readFile(join(plan.recovery, copy)), PRIVATE);
+  await makePrivate(path, PRIVATE, findServiceUser(plan));
+}
+
+/** Root has restored the data, and the disks that have survived have the user id of the lost machine. */
+function giveToService(site: Site): void {
+  const user = findServiceUser(site);
+  const { data, seal, backup } = site.settings;
+  if (user === undefined) return;
+  const trees = [data, ...(backup === null || isBucketUrl(backup) ? [] : [backup])];
+  const beside = namesIn(dirname(seal)).map((name) => join(dirname(seal), name));
+  const ofSeal = beside.filter((path) => path === seal || path.startsWith(`${seal}.`));
+  // A folder with other files, such as /etc for a node's seal, keeps its owner.
+  const paths = [...trees, ...(ofSeal.length === beside.length ? [dirname(seal)] : ofSeal)];
+  // The service's user could have planted links there, so none is followed.
+  const words = ['-R', '-P', '-h', `${user.uid}:${user.gid}`, '--', ...paths];
+  const { status, stderr } = spawnSync('chown', words, { encoding: 'utf8' });
+  if (status !== 0) throw new Failure(stderr.trim().split('\n')[0] ?? 'chown failed.');
+}
+
+async function showNextSteps({ layout, settings }: RestorePlan): Promise<void> {
+  const pending = await readPendingRestore(settings.data);
+  const request = join(layout.folder, `promote-${pending?.id.slice(0, 8)}.json`);
+  const isNewest = pending?.newestPoint !== null;
+  const lines = [
+    ...selectCommands(layout),
+    ...(isNewest ? [] : ['lockholm backup init NEW-REPOSITORY && lockholm admin set backup=NEW-REPOSITORY']),
+    startCommand(layout),
+    ...(pending ? promotionCommands(pending, '', quoteForShell(request)) : []),
+  ];
+  print(`\nNext:\n  ${lines.join('\n  ')}`);
+  if (pending === undefined) return;
+  print(
+    isNewest
+      ? `Use --up-to-date only if the old server stopped within a minute of ${isoTime(pending.time)}, and stays off.\n` +
+          'Otherwise revocations may be missing: see "Going back in time" in docs/operate/backup.md.'
+      : 'This went back in time: revoked access and destroyed keys are back, and later keys and locks are gone.',
+  );
+}
