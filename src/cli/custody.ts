@@ -4,7 +4,6 @@ import { registerAws } from './custody/aws.ts';
 import { registerCompare } from './custody/compare.ts';
 import { registerDeclare } from './custody/declare.ts';
 import { registerExplain } from './custody/explain.ts';
-import { registerLaw } from './custody/law.ts';
 import { registerReceipt } from './custody/receipt-add.ts';
 import { registerReport } from './custody/report.ts';
 import { registerVerify } from './custody/verify.ts';
@@ -20,7 +19,6 @@ export function registerCustody(program: Command): void {
   registerAws(custody);
   registerVerify(custody);
   registerDeclare(custody);
-  registerLaw(custody);
   registerExplain(custody);
   registerReceipt(custody);
 }

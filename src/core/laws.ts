@@ -119,3 +119,6 @@ const contains = (whole: Law, part: Law): boolean =>
 
 /** Whether either law contains the other, so that an order under one may reach a party under the other. */
 export const lawsOverlap = (one: Law, other: Law): boolean => contains(one, other) || contains(other, one);
+
+/** The answer to "who rents this machine out?" for a machine of one's own. */
+export const NOBODY = 'nobody';

@@ -47,6 +47,7 @@ export function custodyApi(sources: ReporterParts, reporter: Reporter): SharedAp
         Proof: found.proof,
         Notes: found.notes,
         Warnings: found.warnings,
+        Caveats: found.caveats,
         Supposed: [...(SetUp ? [OTHER_SET_UP] : []), ...found.supposed],
         Diagrams: WithDiagrams ? await found.diagrams().catch(refuseUnknown) : undefined,
       };

@@ -29,7 +29,7 @@ export function doubtOf(
       party: ANYBODY,
       because: 'may have a copy of the key, which has been outside this server',
       settle:
-        'Have the operator declare who holds the only other copy ("sole" in the setting facts), or use a new key.',
+        'Use a new key, or have the operator name who has the only copy, with lockholm custody declare --only-copy.',
     };
   const kept = exposuresToFormerParties((name) => world.each(name)).filter(({ party }) =>
     parties.includes(party),

@@ -45,11 +45,13 @@ export async function setUpOf(sources: Sources, account: AccountId): Promise<Set
   const companies = [...new Set(providers.map(({ party }) => party))].filter(
     (party) => !people.of('root').includes(party),
   );
+  const isYours = people.each('selfhosted').some((fact) => aliases.includes(fact.account));
+  const yourLaws = [...new Set([...recorded, ...lawsOf([OWNER, tenant, ...aliases])])];
   return {
-    runBy: people.each('selfhosted').some((fact) => aliases.includes(fact.account)) ? 'you' : 'provider',
+    runBy: isYours ? 'you' : 'provider',
     operatorLaws: union(people.operators.map(ownOrOperators)),
     machine: !isDeclared ? 'undeclared' : companies.length > 0 ? company(companies) : 'own',
-    yourLaws: [...new Set([...recorded, ...lawsOf([OWNER, tenant, ...aliases])])],
+    yourLaws: isYours && yourLaws.length === 0 ? lawsOf([OPERATOR]) : yourLaws,
   };
 }
 

@@ -1,6 +1,6 @@
 /** The eight ways to encrypt. Each is judged as a new key, with the facts of this server: docs/internals/decisions/custody-levels.md#what-if. */
 
-import { type AccountId, FIRST_ACCOUNT } from '../core/ids.ts';
+import type { AccountId } from '../core/ids.ts';
 import type { WayId } from '../core/shapes/lockholm.ts';
 import type { MaterialHistory } from './collect/key-history.ts';
 import { HSMS_OF_A_STORE, hsmMonth, keyMonth } from './cost/cost.ts';
@@ -23,7 +23,7 @@ const KEY = keyMonth(0);
 const ownHsms = {
   usd: KEY,
   steps: [
-    'Run lockholm hsm host --profile NAME on your machine, whose address the operator must allow: docs/use/hsms-on-your-machine.md. Create the key store from that machine.',
+    'Run lockholm hsm host --profile NAME --provider nobody on your machine, whose address the operator must allow: docs/use/hsms-on-your-machine.md. Create the key store from that machine.',
     'lockholm key-store create NEW_STORE',
     'Move the key store’s secrets off the machine of the HSMs, and record that with the command that was printed.',
     'lockholm key create NEW_KEY --key-store NEW_STORE',
@@ -81,7 +81,7 @@ export const ways: Readonly<Record<WayId, Way>> = {
     about: 'The provider keeps only the bucket',
     usd: 0,
     steps: [
-      `On your own machine, declare the set-up: lockholm custody declare --self-hosted ${FIRST_ACCOUNT} --provider nobody --law owner=YOUR_COUNTRY`,
+      'On your own machine, declare the set-up: lockholm custody declare --self-hosted yes --provider nobody --law YOUR_COUNTRY',
       'Start Lockholm in the same folder, with HTTPS (--tls auto) and with its objects in a bucket of the provider: docs/operate/buckets.md.',
     ],
     supposed: { isOnOwnServer: true },

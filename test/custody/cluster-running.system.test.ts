@@ -210,7 +210,7 @@ test('an exported key is judged separately, with an unknown holder until its des
     assert.match(found?.rows.find(({ actor }) => actor.id === 'staff')?.cells.M.text ?? '', /not known/);
     assert.match(
       found?.notes.join() ?? '',
-      /exported the key at .* not imported into this server.*fact: sole/,
+      /exported the key at .* not imported into this server.*--only-copy/,
     );
   }
   assert.equal(
@@ -235,7 +235,7 @@ test('a key imported into HSMs is judged separately, with an unknown holder', as
   const found = subjects.find(({ name }) => name === `${id}/0x${handle}`);
   const [staff] = reportedCells(found, ['staff']);
   for (const verdict of [staff?.material, staff?.use]) assert.match(verdict ?? '', /not known/);
-  assert.match(found?.notes.join() ?? '', /brought into the HSMs.*fact: sole/);
+  assert.match(found?.notes.join() ?? '', /brought into the HSMs.*--only-copy/);
   assert.match(
     subjects.find(({ name }) => name === `${id}/0x${own}`)?.notes.join() ?? '',
     /as-its-blob.*as a readable key/,

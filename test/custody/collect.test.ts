@@ -278,7 +278,7 @@ test('case 6: made in an HSM, wrapped out, imported, with the HSM’s receipt', 
   assert.match((await cells(KeyId, { hsm: unheard }))[0]?.material ?? '', /^O or (?:T or )?not known/);
   assert.match(
     (await judged(KeyId, { hsm: unheard })).notes.join(),
-    /removed before it reported.*fact: sole/,
+    /removed before it reported.*--only-copy/,
   );
   // If this server does not know the HSMs, it cannot say who has their content.
   assert.match((await cells(KeyId, { backups }))[0]?.material ?? '', /^O or (?:T or )?not known/);

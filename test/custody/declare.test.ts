@@ -14,7 +14,7 @@ before(async () => {
 });
 after(() => folder.remove());
 
-const none = { host: 'box', by: 'Ann', law: [], json: true } as const;
+const none = { machine: 'box', by: 'Ann', json: true } as const;
 /** The facts as the server would read them, without who declared them. */
 const factsIn = (config: string) =>
   loadSettings({ flags: { config }, env: {}, cwd: folder.path }).facts.map(({ fact, about }) => [
@@ -33,13 +33,9 @@ function terminal(answers: readonly string[]) {
   return { input, output };
 }
 
-test('asks for the hosting provider, the administrators, the location of the seal and the jurisdiction', async () => {
+test('asks whose server it is, for the law, the hosting company and the administrators', async () => {
   const config = join(folder.path, 'asked.yaml');
-  await declare(
-    { ...none, config },
-    {},
-    terminal(['000000000000', 'Acme', 'Bob, Cem', 'here', 'USA', 'EU, Switzerland', '']),
-  );
+  await declare({ ...none, config }, {}, terminal(['yes', 'EU, Switzerland', 'Acme', 'USA', 'Bob, Cem']));
   const facts = factsIn(config);
   for (const wanted of [
     ['party', 'Acme', 'host-provider', 'Acme'],
@@ -109,6 +105,8 @@ test('a misspelled party, law or account is refused with a suggestion, and nothi
     [{ law: ['operator=Germny'] }, /did you mean "Germany"/],
     [{ law: ['operator=UN'] }, /not a country/],
     [{ provider: 'Acme', law: ['Acne=US'] }, /did you mean "Acme"/],
+    [{ provider: 'nobody', providerLaw: 'US' }, /needs --provider with a name/],
+    [{ role: ['Ann=boss'] }, /A role is one of/],
     [{ selfHosted: 'shop' }, /no account "shop"/],
   ] as const)
     await assert.rejects(declare({ ...none, config, ...options }, {}), { exitCode: 2, message });
@@ -123,9 +121,21 @@ test('without a terminal it names an alternative and changes nothing', async () 
     message: /give the answers as options/,
   });
   await assert.rejects(readFile(config), { code: 'ENOENT' });
-  await assert.rejects(declare({ ...none, config, law: ['Acme'] }, {}), /the form NAME=LAW/);
+  await assert.rejects(declare({ ...none, config, law: ['Acme'] }, {}), /not a country/);
   await assert.rejects(
     declare({ ...none, config, provider: 'A' }, { LOCKHOLM_FACTS: '[]' }),
     /LOCKHOLM_FACTS/,
   );
+});
+
+test('a machine of your own stays so under new administrators, and a former company is no longer declared', async () => {
+  const config = join(folder.path, 'own.yaml');
+  await declare({ ...none, config, provider: 'Acme', providerLaw: 'US' }, {});
+  await declare({ ...none, config, provider: 'nobody' }, {});
+  await declare({ ...none, config, root: 'Bob' }, {});
+  assert.deepEqual(factsIn(config), [
+    ['party', 'Bob', 'root', 'operator'],
+    ['root', 'Bob', 'box'],
+    ['provider', 'Bob', 'box'],
+  ]);
 });

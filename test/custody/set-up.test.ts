@@ -27,7 +27,7 @@ const [shop, guest] = [await newAccount('shop'), await newAccount('guest')];
 
 async function declareSetUp(options: Partial<Parameters<typeof declare>[0]>): Promise<void> {
   const config = join(server.folder, 'lockholm.yaml');
-  await declare({ host: 'this', by: 'A', law: [], config, ...options }, { LOCKHOLM_DATA: server.data });
+  await declare({ machine: 'this', by: 'A', config, ...options }, { LOCKHOLM_DATA: server.data });
 }
 
 /** Returns the level, which the operator and the tenant must agree on. */
@@ -42,8 +42,10 @@ test('a tenant declares its law by code or name, and a misspelled one is refused
   await assert.rejects(shop.call('lockholm:PutAccountLaw', { Laws: ['Germny'] }), /did you mean \W+Germany/);
   assert.deepEqual(await shop.call('lockholm:GetAccountLaw'), { Laws: ['DE'] });
   assert.deepEqual(await guest.call('lockholm:GetAccountLaw'), { Laws: [] });
-  const shown = await server.custody('law', 'USA', '--endpoint-url', server.endpoint);
+  const shown = await server.custody('declare', '--law', 'USA', '--endpoint-url', server.endpoint);
   assert.match(shown.stdout, /under the law of US\./, shown.stderr);
+  const refused = await server.custody('declare', '--self-hosted', 'yes', '--endpoint-url', server.endpoint);
+  assert.match(refused.stderr, /Ask the operator to declare the rest/);
 });
 
 test('a machine counts as rented until it is declared, also for those who run the server themselves', async () => {

@@ -56,6 +56,7 @@ function linesOf(found: AskCustodyResponse, options: AskOptions): readonly strin
   const blocks = [
     Supposed.flatMap((sentence) => wrap(`What if: ${sentence}`)),
     ...answerParagraphs([Answer, Because, Noticed], Next, After?.Answer).map(wrap),
+    found.Caveats.flatMap(wrap),
     options.steps ? Steps.map((step, index) => `  ${index + 1}. ${withTarget(step, options)}`) : [],
     options.why ? stepLines(Proof) : [],
     options.why ? [...Notes, ...assumptions].flatMap(wrap) : [],

@@ -21,12 +21,13 @@ export interface DeclaredBy {
 
 /** A settings file that is edited in memory until `write` is called. A missing file is treated as empty. */
 export class DeclarationsFile {
-  readonly #path: string;
+  readonly path: string;
   readonly #document: Document;
   readonly isNew: boolean;
 
-  private constructor(path: string, text: string | undefined) {
-    this.#path = path;
+  /** `text` is undefined for a file that does not exist yet. */
+  constructor(path: string, text: string | undefined) {
+    this.path = path;
     this.isNew = text === undefined;
     this.#document = parseDocument(text ?? '');
     const [error] = this.#document.errors;
@@ -75,15 +76,15 @@ export class DeclarationsFile {
     this.#document.set(key, value);
   }
 
+  get text(): string {
+    return this.#document.toString({ lineWidth: 0 });
+  }
+
   /** The file keeps its owner, group and mode: the server may run as another user. */
   async write(): Promise<void> {
-    const path = this.isNew ? this.#path : await realpath(this.#path);
+    const path = this.isNew ? this.path : await realpath(this.path);
     const before = this.isNew ? undefined : await stat(path);
-    await replaceFileDurably(
-      path,
-      this.#document.toString({ lineWidth: 0 }),
-      (before?.mode ?? 0o600) & 0o777,
-    );
+    await replaceFileDurably(path, this.text, (before?.mode ?? 0o600) & 0o777);
     const after = await stat(path);
     if (before !== undefined && (before.uid !== after.uid || before.gid !== after.gid))
       await chown(path, before.uid, before.gid);

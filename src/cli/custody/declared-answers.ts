@@ -1,85 +1,177 @@
 /**
- * Converts the answers to the questions of `lockholm custody declare` into facts. docs/operate/operating.md, "Declared
- * facts".
+ * Converts the answers of `lockholm custody declare` into facts. `lockholm init` has the same options, and declares
+ * through the same function. docs/reference/custody.md, "What only people know".
  */
-import type { Law } from '../../core/laws.ts';
-import { OWNER } from '../../custody/collect/names.ts';
-import { OPERATOR, TENANT } from '../../custody/facts.ts';
-import type { DeclaredItem, Replacement } from './declarations-file.ts';
+import { hostname } from 'node:os';
+import { FIRST_ACCOUNT } from '../../core/ids.ts';
+import { type Law, NOBODY, parseLaw, unknownLaw } from '../../core/laws.ts';
+import { THIS } from '../../custody/collect/declared.ts';
+import { DATABASE, ENGINE, FRONT, OWNER, SEAL, SEAL_FILE } from '../../custody/collect/names.ts';
+import { OPERATOR, partyKinds, TENANT } from '../../custody/facts.ts';
+import { EXIT_USAGE, Failure } from '../failure.ts';
+import type { DeclarationsFile, DeclaredBy, DeclaredItem, Replacement } from './declarations-file.ts';
+import type { DeclaredNames } from './declared-names.ts';
 
-export const NOBODY = 'nobody';
 export const IN_MACHINE = 'here';
 
+/** The answers as they were typed. One that is absent or empty keeps what is declared. */
+export type Answers = { readonly [Name in keyof typeof topics]?: string | readonly string[] | undefined };
+
+interface Context extends DeclaredBy {
+  /** The machine that the answers are about. */
+  readonly host: string;
+  readonly known: DeclaredNames;
+  /** What is declared so far, including the earlier answers of this call. */
+  readonly facts: readonly DeclaredItem[];
+}
+
+/** Converts one answer. Throws Failure if it is invalid. */
+type Topic = (answer: string, context: Context) => Replacement;
+
+/** Applies the answers to a settings file in memory. Throws Failure if one is invalid. */
+export function declareAnswers(
+  file: DeclarationsFile,
+  answers: Answers,
+  about: Omit<Context, 'facts'>,
+): void {
+  for (const [name, topic] of Object.entries(topics))
+    for (const answer of [answers[name as keyof Answers] ?? []].flat())
+      if (answer.trim() !== '') file.replace(topic(answer.trim(), { ...about, facts: file.facts }), about);
+}
+
+const usage = (text: string): Failure => new Failure(text, EXIT_USAGE);
 const party = (name: string, kind: string, owner: string) => ({ fact: 'party', party: name, kind, owner });
 
-/** Declares the host's provider: a name, or `nobody` if the machine belongs to its administrators, `owners`. */
-export const providerReplacement = (
-  provider: string,
-  host: string,
-  owners: readonly string[],
-): Replacement => ({
-  instead: [{ fact: 'provider', host }],
-  facts:
-    provider === NOBODY
-      ? owners.map((owner) => ({ fact: 'provider', party: owner, host }))
-      : [party(provider, 'host-provider', provider), { fact: 'provider', party: provider, host }],
-});
+/** Splits a list that is separated by commas. */
+export const listOf = (text = ''): readonly string[] => text.split(',').flatMap((item) => item.trim() || []);
 
-/** Declares the host's administrators. They are parties of the operator, except those in `tenants`. */
-export const rootReplacement = (
-  names: readonly string[],
-  host: string,
-  tenants: readonly string[] = [],
-): Replacement => ({
-  instead: [{ fact: 'root', host }, ...tenants.map((name) => party(name, 'root', OPERATOR))],
-  facts: names.flatMap((name) => [
-    tenants.includes(name) ? party(name, TENANT, TENANT) : party(name, 'root', OPERATOR),
-    { fact: 'root', party: name, host },
-  ]),
-});
+/** Parses a list of laws. Throws Failure. */
+export const lawsIn = (text: string | undefined): readonly Law[] => [
+  ...new Set(
+    listOf(text).map((name) => {
+      const law = parseLaw(name);
+      if (law === undefined) throw usage(`${unknownLaw(name)}.`);
+      return law;
+    }),
+  ),
+];
 
-/** Declares who took the seal off the machine at time `at`. `keeper` is `here` if the seal stays on the machine. */
-export const sealKeeperReplacement = (keeper: string, at: string): Replacement => ({
-  instead: [
-    { fact: 'keeper', secret: 'seal' },
-    { fact: 'place', place: 'seal-file' },
-  ],
-  facts:
-    keeper === IN_MACHINE
-      ? []
-      : [
-          party(keeper, 'keeper', 'operator'),
-          { fact: 'keeper', party: keeper, secret: 'seal' },
-          { fact: 'place', place: 'seal-file', kind: 'seal', until: at },
-        ],
-});
-
-/** Declares the accounts whose owners run the server themselves. */
-export const selfHostedReplacement = (accounts: readonly string[]): Replacement => ({
-  instead: [{ fact: 'selfhosted' }],
-  facts: accounts.map((account) => ({ fact: 'selfhosted', account })),
-});
-
-/**
- * Declares the laws of a party or group. A member's own law overrides that of its group. Earlier versions wrote a
- * group's law for each member, so if all members have the same laws, those are replaced too.
- */
-export function lawReplacement(
-  name: string,
-  laws: readonly Law[],
-  facts: readonly DeclaredItem[],
-): Replacement {
-  const members = membersOf(name, facts);
-  const isOneAnswer = new Set(members.map((member) => lawsOf(member, facts).join())).size === 1;
-  return {
-    instead: [name, ...(isOneAnswer ? members : [])].map((member) => ({ fact: 'law', party: member })),
-    facts: laws.map((law) => ({ fact: 'law', party: name, law })),
-  };
+function pairOf(text: string, form: string): readonly [string, string] {
+  const at = text.lastIndexOf('=');
+  const [left, right] = [text.slice(0, Math.max(at, 0)).trim(), text.slice(at + 1).trim()];
+  if (left === '' || right === '') throw usage(`${JSON.stringify(text)} is not of the form ${form}.`);
+  return [left, right];
 }
+
+function isYes(answer: string, option: string): boolean {
+  if (answer !== 'yes' && answer !== 'no') throw usage(`${option} takes yes or no.`);
+  return answer === 'yes';
+}
+
+/** The server's machine can be declared under its name, or as `this`. A new answer replaces both. */
+const namesOfHost = (host: string): readonly string[] =>
+  [THIS, hostname()].includes(host) ? [THIS, hostname()] : [host];
+const onHost = (fact: string, host: string) => namesOfHost(host).map((name) => ({ fact, host: name }));
+
+/** Returns the parties that are declared as the administrators or the provider of a machine. */
+export const partiesOn = (
+  fact: 'root' | 'provider',
+  { facts, host }: Pick<Context, 'facts' | 'host'>,
+): readonly string[] =>
+  facts.flatMap((each) =>
+    each.fact === fact && namesOfHost(host).includes(each.host ?? '') ? (each.party ?? []) : [],
+  );
+
+/** Returns the declared administrators of the machine or, if there are none, the report's placeholder. */
+function administrators(context: Pick<Context, 'facts' | 'host'>): readonly string[] {
+  const declared = partiesOn('root', context);
+  return declared.length === 0 ? ['root'] : declared;
+}
+
+/** Returns the companies that rent the machine out. A machine of one's own is provided by its administrators. */
+export const companiesOn = (context: Pick<Context, 'facts' | 'host'>): readonly string[] =>
+  partiesOn('provider', context).filter((name) => !['root', ...administrators(context)].includes(name));
 
 /** Returns the laws that are declared for a party. */
 export const lawsOf = (name: string, facts: readonly DeclaredItem[]): readonly string[] =>
   facts.flatMap((fact) => (fact.fact === 'law' && fact.party === name ? (fact.law ?? []) : []));
+
+const selfHosted: Topic = (answer, { known }) => {
+  const isNobodys = answer === 'no' || answer === NOBODY;
+  const accounts = answer === 'yes' ? [FIRST_ACCOUNT] : isNobodys ? [] : listOf(answer);
+  return {
+    instead: [{ fact: 'selfhosted' }],
+    facts: accounts.map((name) => ({ fact: 'selfhosted', account: known.accountId(name) })),
+  };
+};
+
+/** The administrators are the operator's people, except those that name an account. */
+const root: Topic = (answer, context) => {
+  const { host, known, facts } = context;
+  const names = listOf(answer);
+  const tenants = names.filter((name) => known.isTenant(name, facts));
+  // A machine that was declared as the administrators' own passes to the new ones.
+  const isOwn = partiesOn('provider', context).length > 0 && companiesOn(context).length === 0;
+  return {
+    instead: [
+      ...onHost('root', host),
+      ...(isOwn ? onHost('provider', host) : []),
+      ...tenants.map((name) => party(name, 'root', OPERATOR)),
+    ],
+    facts: names.flatMap((name) => [
+      tenants.includes(name) ? party(name, TENANT, TENANT) : party(name, 'root', OPERATOR),
+      { fact: 'root', party: name, host },
+      ...(isOwn ? [{ fact: 'provider', party: name, host }] : []),
+    ]),
+  };
+};
+
+const provider: Topic = (name, context) => {
+  const { host, facts } = context;
+  // A company that is left with nothing would make every government's answer "Not known".
+  const isLeftOver = (company: string) =>
+    company !== name &&
+    facts.every(
+      (each) =>
+        each.party !== company ||
+        ['party', 'law'].includes(each.fact ?? '') ||
+        (each.fact === 'provider' && namesOfHost(host).includes(each.host ?? '')),
+    );
+  const leftOver = companiesOn(context).filter(isLeftOver);
+  return {
+    instead: [...onHost('provider', host), ...leftOver.map((company) => ({ party: company }))],
+    facts:
+      name === NOBODY
+        ? administrators(context).map((owner) => ({ fact: 'provider', party: owner, host }))
+        : [party(name, 'host-provider', name), { fact: 'provider', party: name, host }],
+  };
+};
+
+const providerLaw: Topic = (answer, context) => {
+  const companies = companiesOn(context);
+  if (companies.length === 0) throw usage('--provider-law needs --provider with a name.');
+  return underLaws(companies, lawsIn(answer));
+};
+
+const underLaws = (names: readonly string[], laws: readonly Law[]): Replacement => ({
+  instead: names.map((name) => ({ fact: 'law', party: name })),
+  facts: names.flatMap((name) => laws.map((law) => ({ fact: 'law', party: name, law }))),
+});
+
+/**
+ * A law without a name is the operator's. A member's own law overrides that of its group. Earlier versions wrote a
+ * group's law for each member, so if all members have the same laws, those are replaced too.
+ */
+const law: Topic = (answer, { known, facts }) => {
+  const [given, laws] = answer.includes('=') ? pairOf(answer, 'NAME=LAW') : [OPERATOR, answer];
+  const name = known.party(given, facts);
+  const members = membersOf(name, facts);
+  const isOneAnswer = new Set(members.map((member) => lawsOf(member, facts).join())).size === 1;
+  return {
+    instead: underLaws([name, ...(isOneAnswer ? members : [])], []).instead,
+    facts: underLaws([name], lawsIn(laws)).facts,
+  };
+};
 
 /** The roles for which earlier versions wrote the law of each group. */
 const groups: ReadonlyMap<string, { readonly owner: string; readonly kinds: readonly string[] }> = new Map([
@@ -97,3 +189,92 @@ function membersOf(name: string, facts: readonly DeclaredItem[]): readonly strin
     ...group.kinds.filter((kind) => parties.every((each) => each.kind !== kind)),
   ];
 }
+
+const roles = partyKinds.filter((kind) => !kind.startsWith('thief') && kind !== 'former-administrator');
+
+const role: Topic = (answer) => {
+  const [name, kind] = pairOf(answer, 'NAME=ROLE');
+  if (!roles.some((each) => each === kind)) throw usage(`A role is one of ${roles.join(', ')}.`);
+  const isOutsider = kind.endsWith('-provider') || ['other-account', 'network'].includes(kind);
+  const owner = groups.get(OWNER)?.kinds.includes(kind) ? TENANT : isOutsider ? name : OPERATOR;
+  return { instead: [{ fact: 'party', party: name }], facts: [party(name, kind, owner)] };
+};
+
+const seal: Topic = (keeper, { at }) => ({
+  instead: [
+    { fact: 'keeper', secret: SEAL },
+    { fact: 'place', place: SEAL_FILE },
+  ],
+  facts:
+    keeper === IN_MACHINE
+      ? []
+      : [
+          party(keeper, 'keeper', OPERATOR),
+          { fact: 'keeper', party: keeper, secret: SEAL },
+          { fact: 'place', place: SEAL_FILE, kind: 'seal', until: at },
+        ],
+});
+
+const keeper: Topic = (answer) => {
+  const [secret, names] = pairOf(answer, 'SECRET=NAMES');
+  return {
+    instead: [{ fact: 'keeper', secret }],
+    facts: listOf(names).map((name) => ({ fact: 'keeper', party: name, secret })),
+  };
+};
+
+const confined: Topic = (answer, { known, facts }) => ({
+  instead: [{ fact: 'confined' }],
+  facts: listOf(answer === NOBODY ? '' : answer).map((name) => ({
+    fact: 'confined',
+    party: known.party(name, facts),
+  })),
+});
+
+const releases: Topic = (answer) => ({
+  instead: [FRONT, ENGINE].map((process) => ({ fact: 'chooses', process })),
+  facts: listOf(answer).flatMap((name) => [
+    party(name, 'build', OPERATOR),
+    ...[FRONT, ENGINE].map((process) => ({ fact: 'chooses', party: name, process, mode: 'auto' })),
+  ]),
+});
+
+const tlsProxy: Topic = (answer) => {
+  const fact = { fact: 'tls', process: FRONT };
+  return { instead: [fact], facts: isYes(answer, '--tls-proxy') ? [fact] : [] };
+};
+
+const onlyCopy: Topic = (answer) => {
+  const [material, name] = pairOf(answer, 'KEY=NAME');
+  return { instead: [{ fact: 'sole', material }], facts: [{ fact: 'sole', party: name, material }] };
+};
+
+const strong: Topic = (secret) => ({ instead: [], facts: [{ fact: 'strong', secret }] });
+
+const databaseDays: Topic = (days) => {
+  if (!/^[1-9][0-9]{0,3}$/.test(days)) throw usage('--database-days takes a number from 1 to 9999.');
+  const fact = { fact: 'retention', place: DATABASE };
+  return { instead: [fact], facts: [{ ...fact, days }] };
+};
+
+/** They are applied in this order, so that an answer can name a party that an earlier one declares. */
+const topics = {
+  selfHosted,
+  role,
+  root,
+  provider,
+  providerLaw,
+  seal,
+  keeper,
+  releases,
+  confined,
+  tlsProxy,
+  onlyCopy,
+  strong,
+  databaseDays,
+  law,
+};
+
+/** Returns the names of the answers that are given. */
+export const answered = (answers: Answers): readonly (keyof Answers)[] =>
+  (Object.keys(topics) as (keyof Answers)[]).filter((name) => [answers[name] ?? []].flat().length > 0);

@@ -18,7 +18,7 @@ export class DeclaredNames {
   /** Undefined if no server is running. */
   readonly #server: ServerNames | undefined;
 
-  private constructor(server: ServerNames | undefined) {
+  constructor(server?: ServerNames) {
     this.#server = server;
   }
 

@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { NOBODY } from '../../core/laws.ts';
 import * as model from '../../core/shapes/lockholm.ts';
 import { addressText } from '../../hsm/client/address.ts';
 import { ApiClient } from '../api-client.ts';
@@ -24,12 +25,17 @@ async function list(options: TaskOptions): Promise<void> {
   if (listed.Machines.length === 0)
     return print('The account has no machine. To add one, run there: lockholm hsm host --profile NAME');
   printFacts(
-    listed.Machines.map(({ MachineId, Address, Port, Zones, Connected, Problem, AddedBy, Added }) => [
-      MachineId,
-      `${addressText({ host: Address, port: Port })}, for ${Zones.join(', ') || 'any zone'}`,
-      Connected ? 'connected' : (Problem ?? 'not connected'),
-      `added by ${AddedBy} at ${new Date(Added).toISOString()}`,
-    ]),
+    listed.Machines.map(
+      ({ MachineId, Address, Port, Zones, Connected, Problem, AddedBy, Added, Provider }) => [
+        MachineId,
+        `${addressText({ host: Address, port: Port })}, for ${Zones.join(', ') || 'any zone'}`,
+        Connected ? 'connected' : (Problem ?? 'not connected'),
+        `added by ${AddedBy} at ${new Date(Added).toISOString()}`,
+        Provider === NOBODY
+          ? 'your own'
+          : `rented from ${Provider ?? 'an unknown company, until you declare it'}`,
+      ],
+    ),
   );
 }
 

@@ -82,7 +82,11 @@ function parseAnswer({ parse }: Question, { raw, folder, place }: SettingInput):
     if (/\p{Cc}/u.test(text)) throw new Error('it has a control character');
     return text && parse(text, folder);
   } catch (error) {
-    throw new Failure(`${place([])} is not valid: ${messageOf(error)}.`, EXIT_USAGE, error);
+    throw new Failure(
+      `${place([])} is not valid: ${messageOf(error).replace(/\.$/, '')}.`,
+      EXIT_USAGE,
+      error,
+    );
   }
 }
 

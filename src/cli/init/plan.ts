@@ -2,24 +2,20 @@
 import { hostname } from 'node:os';
 import { Document } from 'yaml';
 import { messageOf } from '../../core/errors.ts';
-import { assertDefined, FIRST_ACCOUNT } from '../../core/ids.ts';
+import { assertDefined } from '../../core/ids.ts';
 import { isLoopback } from '../../core/loopback.ts';
 import { processUser } from '../../core/process-user.ts';
-import { OPERATOR } from '../../custody/facts.ts';
+import { THIS } from '../../custody/collect/declared.ts';
 import { parseRules } from '../../operator/custodians/rules-file.ts';
 import { coveredActions, type Rules } from '../../platform/service/custodians/rules.ts';
 import { loadSettings, type Settings } from '../../settings/settings.ts';
-import {
-  lawReplacement,
-  NOBODY,
-  providerReplacement,
-  rootReplacement,
-  selfHostedReplacement,
-} from '../custody/declared-answers.ts';
+import { DeclarationsFile } from '../custody/declarations-file.ts';
+import { declareAnswers } from '../custody/declared-answers.ts';
+import { DeclaredNames } from '../custody/declared-names.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { asUsageError } from '../settings-file.ts';
 import { type Layout, layoutFor } from './layout.ts';
-import { type Answers, lawsIn, listOf, passedSettings, peopleIn } from './questions.ts';
+import { type Answers, passedSettings, peopleIn } from './questions.ts';
 
 /** A server on this machine. */
 export interface Site {
@@ -52,21 +48,21 @@ export function planServer(answers: Answers): Plan {
     ...answers,
   };
   const rows = passedSettings.filter(({ key }) => key in values);
-  const facts = factsOf(answers);
-  const flags = {
-    ...Object.fromEntries(rows.map(({ name, key }) => [name, values[key]])),
-    facts: JSON.stringify(facts),
-  };
-  const settings = asUsageError(() => loadSettings({ flags, env: {}, cwd: layout.folder }));
   const document = new Document(Object.fromEntries(rows.map(({ key }) => [key, values[key]])));
-  document.set('facts', document.createNode(facts.map((fact) => document.createNode(fact, { flow: true }))));
   document.commentBefore =
     ' See docs/operate/operating.md, "Settings". After a change: lockholm serve --check';
+  const file = new DeclarationsFile(layout.settings, document.toString({ lineWidth: 0 }));
+  declareSetUp(file, answers);
+  const flags = {
+    ...Object.fromEntries(rows.map(({ name, key }) => [name, values[key]])),
+    facts: JSON.stringify(file.facts),
+  };
+  const settings = asUsageError(() => loadSettings({ flags, env: {}, cwd: layout.folder }));
   return {
     layout,
     settings,
     url,
-    settingsText: document.toString({ lineWidth: 0 }),
+    settingsText: file.text,
     backup: assertDefined(settings.backup ?? undefined, 'backup'),
     recovery: assertDefined(settings.recoveryFolder ?? undefined, 'recovery folder'),
     rules: answers.custodians === undefined ? undefined : rulesOf(answers),
@@ -78,22 +74,20 @@ function listenFor({ hostname: host, port }: URL): string {
   return `${isLoopback(host.replace(/^\[|\]$/g, '')) ? host : every}:${port || 443}`;
 }
 
-function factsOf(answers: Answers): readonly object[] {
-  // `custody declare` replaces the facts under a machine's name. Nodes share theirs, so they cannot name one.
-  const host = answers.store === undefined ? hostname() : 'this';
-  const { provider = NOBODY } = answers;
-  const roots = listOf(answers.root);
-  const declared = {
-    'declared-by': process.env.SUDO_USER ?? processUser(),
-    'declared-at': new Date().toISOString().slice(0, 10),
-  };
-  return [
-    rootReplacement(roots, host),
-    providerReplacement(provider, host, roots),
-    selfHostedReplacement(answers['self-hosted'] === 'yes' ? [FIRST_ACCOUNT] : []),
-    lawReplacement(OPERATOR, lawsIn(answers.law), []),
-    lawReplacement(provider, lawsIn(answers['provider-law']), []),
-  ].flatMap(({ facts }) => facts.map((fact) => ({ ...fact, ...declared })));
+/** Declares what `lockholm custody declare` would with the same options. */
+function declareSetUp(file: DeclarationsFile, answers: Answers): void {
+  const { root, law, provider, 'provider-law': providerLaw, 'self-hosted': selfHosted } = answers;
+  declareAnswers(
+    file,
+    { root, law, provider, providerLaw, selfHosted },
+    {
+      // Nodes share their facts, so they cannot name one machine.
+      host: answers.store === undefined ? hostname() : THIS,
+      known: new DeclaredNames(),
+      by: process.env.SUDO_USER ?? processUser(),
+      at: new Date().toISOString().slice(0, 10),
+    },
+  );
 }
 
 /** Every action gets a rule, since one without is closed. `rules` must need as much as any other. */

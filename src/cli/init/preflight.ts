@@ -37,7 +37,10 @@ export const writtenSettings = ({ settings: config }: Layout): Settings =>
 
 /** Throws Failure unless an earlier run had the same answers. */
 export function requireSameAnswers({ layout, settings, rules }: Plan): void {
-  const undated = (all: Settings) => ({ ...all, facts: all.facts.map(({ fact, about }) => [fact, about]) });
+  const undated = (all: Settings) => ({
+    ...all,
+    facts: new Set(all.facts.map(({ fact, about }) => [fact, about])),
+  });
   const [before, now] = [undated(writtenSettings(layout)), undated(settings)];
   const changed = settingRows.flatMap(({ name, key }) =>
     isDeepStrictEqual(before[name], now[name]) ? [] : key,

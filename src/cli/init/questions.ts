@@ -2,7 +2,7 @@
 import { readFileSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { basename, join, resolve } from 'node:path';
-import { type Law, parseLaw, unknownLaw } from '../../core/laws.ts';
+import { NOBODY } from '../../core/laws.ts';
 import { processUser } from '../../core/process-user.ts';
 import { parseSshKey } from '../../core/ssh-signature.ts';
 import { isBucketUrl } from '../../platform/bucket/settings.ts';
@@ -11,7 +11,7 @@ import { integer, oneOf, path } from '../../settings/parsers.ts';
 import { NotAllowed } from '../../settings/problems.ts';
 import type { SettingRow } from '../../settings/row.ts';
 import { settingRows } from '../../settings/table.ts';
-import { NOBODY as OWN_MACHINE } from '../custody/declared-answers.ts';
+import { lawsIn, listOf } from '../custody/declared-answers.ts';
 import { defaultPlaces, layoutFor } from './layout.ts';
 
 /** Valid answers, by the names of their flags. Paths are absolute. */
@@ -28,17 +28,6 @@ export interface Question {
   /** The default, which may be empty. Without one, a question that applies must be answered. */
   readonly fallback?: (earlier: Answers) => string;
 }
-
-/** Splits a list that is separated by commas. */
-export const listOf = (text = ''): readonly string[] => text.split(',').flatMap((item) => item.trim() || []);
-
-/** Parses a list of laws. Throws NotAllowed. */
-export const lawsIn = (text: string | undefined): readonly Law[] =>
-  listOf(text).map((name) => {
-    const law = parseLaw(name);
-    if (law === undefined) throw new NotAllowed(unknownLaw(name));
-    return law;
-  });
 
 /** Reads a list of public keys, each `NAME=FILE` or `NAME.pub`. Throws if a file is not such a key. */
 export const peopleIn = (text: string | undefined, folder = '/') =>
@@ -64,7 +53,7 @@ const keyFiles = (least: number) => ({
     return people.map(({ name, file }) => `${name}=${file}`).join();
   },
 });
-const laws = { takes: '<laws>', parse: (answer: string) => [...new Set(lawsIn(answer))].join() };
+const laws = { takes: '<laws>', parse: (answer: string) => lawsIn(answer).join() };
 const yesOrNo = { takes: '<yes|no>', parse: oneOf(['yes', 'no']), fallback: () => 'no' };
 const count = (min: number, max: number) => ({
   takes: '<number>',
@@ -166,14 +155,14 @@ export const questions: readonly Question[] = [
   {
     key: 'provider',
     takes: '<name>',
-    text: `who rents out this machine, or "${OWN_MACHINE}" if it is your own`,
+    text: `who rents out this machine, or "${NOBODY}" if it is your own`,
     parse: String,
   },
   {
     key: 'provider-law',
     ...laws,
     text: 'the law of that provider',
-    applies: ({ provider = OWN_MACHINE }) => provider !== OWN_MACHINE,
+    applies: ({ provider = NOBODY }) => provider !== NOBODY,
   },
   {
     key: 'self-hosted',

@@ -123,6 +123,7 @@ export interface AskCustodyResponse {
   readonly Proof: readonly Step[];
   readonly Notes: readonly string[];
   readonly Warnings: readonly string[];
+  readonly Caveats: readonly string[];
   readonly Supposed: readonly string[];
   readonly Diagrams?: readonly Diagram[] | undefined;
 }
@@ -206,6 +207,12 @@ export type GetCustodianRulesRequest = Readonly<Record<string, never>>;
 export interface CreateSignInLinkResponse {
   readonly Url: string;
   readonly Expiration: number;
+}
+
+export interface DeclareHsmMachineRequest {
+  readonly MachineId: string;
+  readonly Provider: string;
+  readonly Laws?: readonly string[] | undefined;
 }
 
 export interface DescribeCustodyRequest {
@@ -378,6 +385,7 @@ export interface ListCustodyFindingsResponse {
   readonly Findings: readonly Finding[];
   readonly Omitted: readonly OmittedSubject[];
   readonly Warnings: readonly string[];
+  readonly Caveats: readonly string[];
   readonly Next?: string | undefined;
 }
 
@@ -427,6 +435,7 @@ export interface HsmMachine {
   readonly OnServer: boolean;
   readonly Connected: boolean;
   readonly Problem?: string | undefined;
+  readonly Provider?: string | undefined;
 }
 
 export interface ListHsmMachinesResponse {
@@ -738,6 +747,7 @@ const askCustodyResponse: StructureShape = {
     Proof: steps,
     Notes: texts,
     Warnings: texts,
+    Caveats: texts,
     Supposed: texts,
     Diagrams: diagrams,
   },
@@ -754,6 +764,7 @@ const askCustodyResponse: StructureShape = {
     'Steps',
     'Proof',
     'Notes',
+    'Caveats',
     'Warnings',
     'Supposed',
   ],
@@ -879,6 +890,16 @@ const createSignInLinkResponse: StructureShape = {
   required: ['Url', 'Expiration'],
 };
 
+const lawName: Shape = { type: 'string', min: 1, max: 64 };
+
+const lawNames: Shape = { type: 'list', member: lawName, max: 8 };
+
+const declareHsmMachineRequest: StructureShape = {
+  type: 'structure',
+  members: { MachineId: machineId, Provider: hostName, Laws: lawNames },
+  required: ['MachineId', 'Provider'],
+};
+
 const describeCustodyRequest: StructureShape = {
   type: 'structure',
   members: { Subject: name, WhatIf: whatIfs, Stopped: flag },
@@ -960,10 +981,6 @@ const explainCustodyResponse: StructureShape = {
   },
   required: ['Subject', 'Stopped', 'Cell', 'Answer', 'InFull', 'Paths'],
 };
-
-const lawName: Shape = { type: 'string', min: 1, max: 64 };
-
-const lawNames: Shape = { type: 'list', member: lawName, max: 8 };
 
 const accountLaws: StructureShape = { type: 'structure', members: { Laws: lawNames }, required: ['Laws'] };
 
@@ -1100,9 +1117,10 @@ const listCustodyFindingsResponse: StructureShape = {
     Findings: findings,
     Omitted: omittedSubjects,
     Warnings: texts,
+    Caveats: texts,
     Next: text,
   },
-  required: ['Subjects', 'Findings', 'Omitted', 'Warnings'],
+  required: ['Subjects', 'Findings', 'Omitted', 'Caveats', 'Warnings'],
 };
 
 const eventLimit: Shape = { type: 'integer', min: 1, max: 1000 };
@@ -1177,6 +1195,7 @@ const hsmMachine: StructureShape = {
     OnServer: flag,
     Connected: flag,
     Problem: text,
+    Provider: hostName,
   },
   required: ['MachineId', 'Address', 'Port', 'Zones', 'AddedBy', 'Added', 'OnServer', 'Connected'],
 };
@@ -1399,6 +1418,7 @@ export const operations = {
     getCustodianRulesRequest,
     createSignInLinkResponse,
   ),
+  DeclareHsmMachine: op<DeclareHsmMachineRequest, void>('DeclareHsmMachine', declareHsmMachineRequest, null),
   DescribeCustody: op<DescribeCustodyRequest, DescribeCustodyResponse>(
     'DescribeCustody',
     describeCustodyRequest,

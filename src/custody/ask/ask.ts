@@ -63,7 +63,7 @@ function withoutAdvice({ level, through, judged, actor }: Standing): string {
     return 'A disclosure cannot be undone.';
   const isYou = (party: string) => judged.parties.kind(party) === TENANT;
   if (through === 'order' && governmentUnder(judged, UNDECLARED_LAW).parties.some(isYou))
-    return 'Your own law is not declared, so every law counts. Declare it with lockholm custody law.';
+    return 'Your own law is not declared, so every law counts. Declare it with lockholm custody declare --law COUNTRY.';
   const doubt = level === 'not-known' ? doubtOf(judged, actor.parties) : undefined;
   return doubt?.settle ?? 'No change would improve this while you use the data.';
 }

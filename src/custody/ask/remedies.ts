@@ -15,6 +15,7 @@ import {
 import type { Credentials, Machine } from '../collect/sources.ts';
 import { CLEAR, type Fact, factsOfKind } from '../facts.ts';
 import { trackedSecrets } from '../inventory.ts';
+import { soleHolderAdvice } from '../report/assumptions.ts';
 import type { FoundSubject } from '../report/found-subject.ts';
 import { type Way, wayNamed, ways } from '../ways.ts';
 import { heldByTenant, NEW_KEY, NEW_MATERIAL, tenantsIn } from '../what-if.ts';
@@ -190,15 +191,17 @@ const ERASE_BUCKET = [
   'The provider of a backup in a bucket may keep what was pruned. Once there is a new snapshot, destroy every copy of the earlier seals. Reports cannot check that, and keep counting the backup.',
 ];
 
-const OUTLAST_HISTORY =
-  'Declare how long the database keeps its history ("retention" in the setting facts), and wait until that time has passed.';
+const OUTLAST_HISTORY = [
+  'lockholm custody declare --database-days DAYS',
+  'Wait for that many days, after which the database and its backups must keep no deleted row.',
+];
 
 /** A new backup comes first, so that the data is never without one. */
 function replaceBackups({ backups: groups }: Collected): readonly string[] {
   const all = groups.flatMap((group) => group.backups);
   const backups = all.filter(({ id, kind }) => kind !== 'database' && id !== REPLACED_DATA);
   const history = [
-    ...(all.some(({ kind }) => kind === 'database') ? [OUTLAST_HISTORY] : []),
+    ...(all.some(({ kind }) => kind === 'database') ? OUTLAST_HISTORY : []),
     ...(all.some(({ id }) => id === REPLACED_DATA)
       ? ['Erase the folder "replaced" in the data folder.']
       : []),
@@ -218,18 +221,15 @@ function replaceBackups({ backups: groups }: Collected): readonly string[] {
 }
 
 function declareSoleHolder(facts: readonly Fact[]): readonly Remedy[] {
+  const held = factsOfKind(facts, 'sole').map(({ material }) => material);
   const materials = factsOfKind(facts, 'came').flatMap(({ material, from }) =>
-    from === 'outside' ? material : [],
+    from === 'outside' && !held.includes(material) ? material : [],
   );
   if (materials.length === 0) return [];
-  const steps = materials.map(
-    (material) =>
-      `If that is so, declare it in the setting facts: add "sole" with the party ${tenantsIn(facts)[0]} and the material ${material}.`,
-  );
   return [
     {
       what: 'make sure that you have the only copy of the key',
-      steps: [...steps, 'lockholm admin reload'],
+      steps: materials.map((material) => soleHolderAdvice(material, tenantsIn(facts)[0])),
       changeFacts: heldByTenant(materials),
     },
   ];

@@ -1,6 +1,7 @@
 /**
- * Applies the declared set-up to the parties of one subject: who is the owner's, and who is under which law. It runs
- * after all other collectors, so that it covers the placeholders that they add.
+ * Completes the facts of one subject with the declared set-up: who is the owner's, whose each machine is, and who is
+ * under which law. It runs once, after every collector and after the search for copies, so that it covers each party
+ * and machine that they add.
  *
  * Only a declaration narrows a party's laws. A party inherits those of the operator or the owner only if it is known to
  * work for them. Custodians, the holders of seal slots and parties of unknown owner stay under every law until they get
@@ -35,9 +36,8 @@ export function withSetUp(given: readonly Fact[], context: Context, owners: Owne
   const facts = withOwnerAsTenant(given, people, owners)
     .filter(({ fact }) => fact !== 'selfhosted')
     .map((fact) => (isOtherTenant(fact, owners) ? { ...fact, ...outsiderParty(fact.party) } : fact));
-  const hosted = selfHosted || people.each('law').length > 0 ? hostingFacts(facts, context) : [];
-  const all = [...(selfHosted ? runByOwner(facts, context, owners, selfHosted) : facts), ...hosted];
-  return withInheritedLaws(all, people, owners);
+  const owned = selfHosted ? runByOwner(facts, context, owners, selfHosted) : facts;
+  return withInheritedLaws([...owned, ...hostingFacts(owned, context)], people, owners);
 }
 
 /** A declared tenant is an outsider for the data of other tenants. */
@@ -78,7 +78,7 @@ function runByOwner(
     (kind === 'approver' || kind === 'keeper') && lawsOf([party]).some((law) => !home.includes(law));
   const isOwn = (fact: FactOf<'party'>) =>
     fact.owner === OPERATOR &&
-    (fact.kind === 'approver' || people.operators.includes(fact.party)) &&
+    (fact.kind === 'approver' || people.worksForOperator(fact.party)) &&
     !isAbroad(fact);
   const roots = machinesOf(machine).flatMap(({ host }) =>
     tenants.map((party): FactWithoutBasis => ({ fact: 'root', party, host })),
@@ -91,22 +91,26 @@ function runByOwner(
 }
 
 /**
- * Supposes a hosting company for each machine that has none declared, except a tenant's own machine for HSMs. While no
- * law is declared this is not needed, because the operator is under every law and can do as much.
+ * Supposes a hosting company for each machine that has none declared, whoever runs it. The company is left out only
+ * where it would change nothing: on the operator's machines while no law is declared, because the operator is then
+ * under every law and can do as much.
  */
 function hostingFacts(facts: readonly Fact[], { people, machine }: Context): readonly Fact[] {
   const kind = 'host-provider';
   const yours = factsOfKind(facts, 'party').flatMap(({ party, owner }) => (owner === TENANT ? party : []));
-  const known = [
-    // A declaration about another machine, such as the one before a move, says nothing about this one.
-    ...people.each('provider'),
-    ...factsOfKind(facts, 'root').filter(
-      ({ party, host }) => yours.includes(party) && machinesOf(machine).every((each) => each.host !== host),
-    ),
-  ];
-  const open = new Set(factsOfKind(facts, 'proc').flatMap(({ host }) => host ?? [])).difference(
-    new Set(known.map(({ host }) => host)),
+  const yourHosts = factsOfKind(facts, 'root').flatMap(({ party, host }) =>
+    yours.includes(party) ? host : [],
   );
+  const known = [
+    // A declaration about an unknown machine, such as the one before a move, says nothing about the server's.
+    ...people.each('provider'),
+    ...factsOfKind(facts, 'provider').filter(({ host }) => host !== machine.host),
+  ];
+  const open = new Set(
+    [...factsOfKind(facts, 'proc'), ...factsOfKind(facts, 'place')]
+      .flatMap(({ host }) => host ?? [])
+      .filter((host) => people.each('law').length > 0 || yourHosts.includes(host)),
+  ).difference(new Set(known.map(({ host }) => host)));
   if (open.size === 0) return [];
   // A hosting company that is declared without any machine may have these.
   const untied = people.of(kind).filter((name) => known.every(({ party }) => party !== name));
@@ -122,16 +126,20 @@ function hostingFacts(facts: readonly Fact[], { people, machine }: Context): rea
 function withInheritedLaws(facts: readonly Fact[], people: People, owners: Owners): readonly Fact[] {
   const laws = Map.groupBy(factsOfKind(facts, 'law'), ({ party }) => party);
   const ofGroup = (name: string) => laws.get(name) ?? [];
-  const ofAccounts = owners.accounts.map(({ laws: own = [] }) => [
-    ...ofGroup(OWNER),
-    ...own.map((law) => ({ law, basis: recorded('store') })),
-  ]);
+  // Owners who run the server themselves are its operator, so one law is enough for both.
+  const asOperator = factsOfKind(facts, 'selfhosted').length > 0 ? ofGroup(OPERATOR) : [];
+  const ofAccounts = owners.accounts
+    .map(({ laws: own = [] }) => [
+      ...ofGroup(OWNER),
+      ...own.map((law) => ({ law, basis: recorded('store') })),
+    ])
+    .map((declared) => (declared.length > 0 ? declared : asOperator));
   const yours = ofAccounts.every((each) => each.length > 0) ? ofAccounts.flat() : [];
   const ofTenants = [...yours, ...(owners.accounts.length === 1 ? owners.tenants.flatMap(ofGroup) : [])];
   const inheritedBy = ({ party, kind, owner }: FactOf<'party'>) => {
     if (owners.tenants.includes(party)) return yours;
     if (laws.has(party) || kind === 'approver' || people.isUnnamed(party)) return [];
-    const isOperators = people.operators.includes(party) && (owner === OPERATOR || owner === TENANT);
+    const isOperators = people.worksForOperator(party) && (owner === OPERATOR || owner === TENANT);
     return [...(isOperators ? ofGroup(OPERATOR) : []), ...(owner === TENANT ? ofTenants : [])];
   };
   return [

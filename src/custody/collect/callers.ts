@@ -160,8 +160,8 @@ export class Callers {
   }
 
   /** Returns notes on the recorded reads of the subject's keys and buckets. */
-  async readNotes({ bucketKeys = [], keys, subject }: Question): Promise<readonly string[]> {
-    const { sources, reach, proxies } = this.#parts;
+  async readNotes({ bucketKeys = [], keys }: Question): Promise<readonly string[]> {
+    const { sources, reach } = this.#parts;
     const resources = new Map<string, Omit<ReadResource, 'arn'>>();
     for (const { nameInFacts, record } of keys)
       if (record)
@@ -174,12 +174,10 @@ export class Callers {
         ...bucket.value,
         loadGate: () => bucketGate(sources.rows, bucket),
       });
-    return [
-      ...(await Array.fromAsync(resources, ([arn, each]) => pastReadNotes(sources, reach, { ...each, arn }))),
-      ...(await Array.fromAsync('key' in subject ? keys : [], (key) =>
-        proxies.notes(sources, key.nameInFacts),
-      )),
-    ].flat();
+    const notes = Array.fromAsync(resources, ([arn, each]) =>
+      pastReadNotes(sources, reach, { ...each, arn }),
+    );
+    return (await notes).flat();
   }
 
   /** Returns the facts that give an outsider a secret. */
@@ -256,7 +254,8 @@ export class Callers {
       ),
     ]);
     const because = 'is declared, but is tied to no account, machine, place or secret';
-    const settle = 'Have the operator declare what this party has, or correct its name.';
+    const settle =
+      'Have the operator correct the name, or name its machine with lockholm custody declare --provider.';
     return candidates.flatMap(({ party }) =>
       tied.has(party)
         ? []

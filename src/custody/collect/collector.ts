@@ -8,7 +8,7 @@ import { getRules, type RulesRecord } from '../../platform/service/custodians/ru
 import type { Disk } from '../../services/ec2/index.ts';
 import { recorded, toIsoTime, withBasis } from '../basis.ts';
 import { type DeclaredSince, missingDeclarations } from '../declarations.ts';
-import type { Fact, Facts } from '../facts.ts';
+import { type Fact, type Facts, factsOfKind } from '../facts.ts';
 import type { AccessPath, Cuts } from './access-path.ts';
 import { withSetUp } from './allegiance.ts';
 import { type BackupGroup, backupFacts, groupBackups, restoringFacts } from './backups.ts';
@@ -67,6 +67,8 @@ export interface Collected {
   readonly relatives: readonly Disk[];
   /** Paragraphs about presigned reads, and about reads that contradict the paths. */
   readonly readNotes: readonly string[];
+  /** Paragraphs about the XKS proxies that expose the key. */
+  readonly proxyNotes: readonly string[];
   /** How each party that can read the subject through the API would do so. */
   readonly paths: readonly AccessPath[];
   readonly holdings: readonly ClusterWithMaterial[];
@@ -225,8 +227,15 @@ export class Collector {
     return this.#account(account).credentials;
   }
 
-  /** With `cuts`, it returns what would be true without those permits. */
-  async collect(asked: Question, cuts: Cuts = []): Promise<Collected> {
+  /**
+   * With `cuts`, it returns what would be true without those permits. `ofCopies` returns the facts that follow from
+   * copies of the subject's data. No caller may add a party afterwards, because it would lack its laws.
+   */
+  async collect(
+    asked: Question,
+    cuts: Cuts = [],
+    ofCopies?: () => Promise<readonly Fact[]>,
+  ): Promise<Collected> {
     const question = await this.#common.disks.widen(asked, this.backups);
     const {
       subject,
@@ -247,6 +256,7 @@ export class Collector {
       people,
       machine,
       domainKeys,
+      tenantOf: (id: AccountId) => this.#account(id).tenant,
       isHeld: (id: string) => held.has(id),
       erasurePending,
       accessPeriods,
@@ -315,7 +325,8 @@ export class Collector {
       ...(this.#common.hasNotices ? await disclosureFacts(this.#sources.rows, question) : []),
       ...callers.questionFacts(question, facts),
     ];
-    const applied = withSetUp(collected, this.#common, { tenants, accounts: this.#ownersOf(question, keys) });
+    const owners = { tenants, accounts: this.#ownersOf(question, keys) };
+    const applied = withSetUp(withNewParties(collected, (await ofCopies?.()) ?? []), this.#common, owners);
     const all = [...applied, ...callers.untiedFacts(applied)];
     const usable = keys.filter((key) => this.#use(key, holdings, now).length > 0);
     const paths = usable.flatMap((key) => access.get(key.record ?? key)?.paths ?? []);
@@ -325,6 +336,7 @@ export class Collector {
       relatives: question.relatives ?? [],
       contentNotes: contentProviderNotes(this.#common.contentProviders, this.#sources.viewer !== undefined),
       readNotes: await callers.readNotes(question),
+      proxyNotes: await this.#common.proxies.notes(this.#sources, question),
       checkSoleHolders,
       ...found,
     };
@@ -389,6 +401,14 @@ export class Collector {
         }
     return { holdings, known, hsmExports };
   }
+}
+
+/** A party that both lists describe keeps its description in the first. */
+function withNewParties(facts: readonly Fact[], more: readonly Fact[]): readonly Fact[] {
+  const parties = new Set(factsOfKind(facts, 'party').map(({ party }) => party));
+  const isNew = (fact: Fact) =>
+    fact.fact !== 'party' || (!parties.has(fact.party) && parties.add(fact.party));
+  return [...facts, ...more.filter(isNew)];
 }
 
 /** Removes duplicates, which arise when several keys share an account, a cluster or a material. */

@@ -8,6 +8,7 @@ import { type Fact, type FactOf, type FactWithoutBasis, factsOfKind } from '../f
 import type { Subject } from '../judge.ts';
 import type { HsmMaterialName } from './hsm-facts.ts';
 import { type KeyHistory, type KeyName, kmsKeyHistory, type MaterialHistory } from './key-history.ts';
+import { isImportersOnly } from './materials.ts';
 import { ANYBODY } from './names.ts';
 import type { Sources } from './sources.ts';
 
@@ -108,7 +109,7 @@ export async function withUntracedImports(
   keys: readonly KeyHistory[],
   facts: readonly Fact[],
 ): Promise<readonly Fact[]> {
-  const soles = factsOfKind(facts, 'sole');
+  const soles = factsOfKind(facts, 'sole').filter((fact) => !isImportersOnly(fact));
   if (soles.length === 0) return facts;
   const judged = new Map(
     keys.flatMap((key) => key.materials.map((material) => [material.id, { key, material }])),
@@ -130,13 +131,16 @@ export async function withUntracedImports(
   };
   const because =
     viewer === undefined
-      ? 'may have access through another imported key, whose material cannot be compared and is not declared to have a different sole holder'
+      ? 'may have access through another imported key, whose material cannot be compared and is not declared to have a different holder'
       : 'may have access through an import of the same material into another account, which only the operator’s report can rule out';
-  const settle = viewer === undefined ? 'Declare the sole holder of every other imported key.' : ASK_OPERATOR;
+  const settle =
+    viewer === undefined
+      ? 'Declare who has each other imported key: lockholm custody declare --only-copy KEY=NAME'
+      : ASK_OPERATOR;
   const checked = await Array.fromAsync(facts, async (fact) =>
-    fact.fact === 'sole' && (await mayHaveTwin(fact))
+    fact.fact === 'sole' && soles.includes(fact) && (await mayHaveTwin(fact))
       ? withBasis(
-          assumed('its sole holder may have imported the material twice'),
+          assumed('its only holder may have imported the material twice'),
           { fact: 'keeper', party: fact.party, secret: fact.material },
           { fact: 'party', party: ANYBODY, kind: 'other-account', owner: ANYBODY },
           { fact: 'unproven', party: ANYBODY, because, settle },

@@ -16,7 +16,6 @@ import { type KeyHistory, kmsKeyHistory } from './key-history.ts';
 import type { MaterialContext } from './materials.ts';
 import { DATA_FOLDER, DATABASE, FRONT, SEAL, UNENCRYPTED, VOLUME_HOST, VOLUME_KEY } from './names.ts';
 import { keyNameOf, type ObjectsUnder, resolveMaterial } from './objects.ts';
-import type { People } from './people.ts';
 import type { DiskSubject, Question } from './question.ts';
 import type { KnownBackup } from './sources.ts';
 import { volumeMachineFacts } from './volume-machines.ts';
@@ -116,11 +115,7 @@ export class Disks {
   }
 
   /** Returns the facts about the volume hosts, for a question that `widen` has returned. */
-  facts(
-    context: MaterialContext & { readonly people: People },
-    question: Question,
-    backups: readonly BackupGroup[],
-  ): readonly Fact[] {
+  facts(context: MaterialContext, question: Question, backups: readonly BackupGroup[]): readonly Fact[] {
     const { disk, subject, keys } = question;
     const isAboutDisks = disk !== undefined || ('key' in subject && this.#keyArns.has(subject.key));
     const machines = isAboutDisks ? (context.machine.volumeMachines ?? []) : [];

@@ -2,11 +2,18 @@
 import { assumed, recorded, toIsoTime, withBasis } from '../basis.ts';
 import type { DeclaredSince } from '../declarations.ts';
 import { partiesIn } from '../defaults.ts';
-import { type Basis, type Fact, type FactOf, type FactWithoutBasis, factsOfKind } from '../facts.ts';
+import {
+  type Basis,
+  type Fact,
+  type FactOf,
+  type FactWithoutBasis,
+  factsOfKind,
+  OPERATOR,
+} from '../facts.ts';
 import { checkDeclarations, declaredFacts, type KnownNames, THIS } from './declared.ts';
 import type { StoragePeriod } from './key-history.ts';
 import { DATA_FOLDER, SEAL } from './names.ts';
-import { People } from './people.ts';
+import { People, SERVER_ROLES } from './people.ts';
 
 /** The parties that had access, until the next such period begins. */
 export interface AccessPeriod {
@@ -167,8 +174,15 @@ export function formerFacts(accessPeriods: readonly AccessPeriod[], facts: reado
   ];
   const gone = new Set(known.filter((party) => !present.has(party)));
   const laws = before.flatMap(({ people }) => people.each('law')).filter(({ party }) => gone.has(party));
+  // Naming those in a role must not turn the unnamed ones of the time before into strangers.
+  const ownerOf = (party: string) => (SERVER_ROLES.some((role) => role === party) ? OPERATOR : party);
   const former = [...gone].map(
-    (party): FactWithoutBasis => ({ fact: 'party', party, kind: 'former-administrator', owner: party }),
+    (party): FactWithoutBasis => ({
+      fact: 'party',
+      party,
+      kind: 'former-administrator',
+      owner: ownerOf(party),
+    }),
   );
   return [...withBasis(recorded('store'), ...former), ...laws, ...kept, ...quorums];
 }

@@ -1,5 +1,6 @@
 /** The interface through which collectors query HSM clusters and custom key stores. clusters.ts implements it. */
 import type { AccountId, AccountRegion } from '../../core/ids.ts';
+import type { MachineProvider } from '../../services/cloudhsm/index.ts';
 import type { Names } from './names.ts';
 
 export interface HsmMember {
@@ -57,6 +58,10 @@ export interface ClaimedMachine {
   /** The caller's ARN, and the time in milliseconds since the epoch. */
   readonly by: string;
   readonly time: number;
+  /** Who the account says rents it out. Absent if that is not declared. */
+  readonly provider?: MachineProvider | undefined;
+  /** The companies that it has named before. */
+  readonly formerProviders?: readonly MachineProvider[];
 }
 
 export interface HsmCluster {

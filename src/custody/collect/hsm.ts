@@ -31,6 +31,7 @@ import {
 } from './names.ts';
 import { buildFacts, type People } from './people.ts';
 import type { Machine } from './sources.ts';
+import { claimFacts } from './tenant-machines.ts';
 
 export interface ClusterWithMaterial {
   readonly key: KeyHistory;
@@ -65,17 +66,20 @@ interface HsmContext {
 /** Returns the facts about a material in one cluster: users, members, backups and past exposure. */
 export function hsmFacts(given: HsmContext, holding: ClusterWithMaterial): readonly Fact[] {
   const { cluster } = holding;
-  const supposed = cluster.isOnOwnMachine
-    ? withBasis(assumed('the question'), { fact: 'root', party: given.tenant, host: OWN_MACHINE })
-    : [];
-  const claimed = claimsOf(holding).flatMap(({ host, by, time }) =>
-    withBasis({ basis: 'declared', by, at: toIsoTime(time) }, { fact: 'root', party: given.tenant, host }),
+  const supposed = withBasis(
+    assumed('the question'),
+    ...(cluster.isOnOwnMachine ? (['root', 'provider'] as const) : []).map((fact) => ({
+      fact,
+      party: given.tenant,
+      host: OWN_MACHINE,
+    })),
   );
+  const { present: claimed, past } = claimFacts(claimsOf(holding), given.tenant, cluster.open?.from ?? 0);
   const context = {
     ...given,
     people: given.people.with([...supposed, ...claimed]),
     // A claim counts only if it is older than the family's HSMs on that machine, so it covers all of their past.
-    accessPeriods: given.accessPeriods.map((period) => ({ ...period, people: period.people.with(claimed) })),
+    accessPeriods: given.accessPeriods.map((period) => ({ ...period, people: period.people.with(past) })),
   };
   return [
     ...supposed,

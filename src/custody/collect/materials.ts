@@ -1,18 +1,22 @@
 /** Facts about the origin of key material, and where it is or was stored. */
 
-import type { LineageRecord } from '../../services/kms/index.ts';
-import { enforced, recorded, withBasis } from '../basis.ts';
+import type { AccountId } from '../../core/ids.ts';
+import type { Export, LineageRecord } from '../../services/kms/index.ts';
+import { assumed, enforced, recorded, withBasis } from '../basis.ts';
 import type { Fact, FactOf, FactWithoutBasis } from '../facts.ts';
-import type { HsmExport } from './copies.ts';
 import { type AccessPeriod, exposures } from './exposures.ts';
 import type { KeyHistory, MaterialHistory } from './key-history.ts';
 import { DATA_FOLDER, ENGINE, FRONT } from './names.ts';
+import type { People } from './people.ts';
 import { storedIn } from './secrets.ts';
 import type { Machine } from './sources.ts';
 
 export interface MaterialContext {
   readonly accessPeriods: readonly AccessPeriod[];
   readonly machine: Machine;
+  readonly people: People;
+  /** Returns the party that owns an account. */
+  readonly tenantOf: (account: AccountId) => string;
   readonly domainKeys: readonly number[];
   /** Whether deleted material is still to be erased from the store. */
   readonly erasurePending: boolean;
@@ -23,7 +27,7 @@ export interface MaterialContext {
   /** Whether an HSM may have exported the material without reporting it. */
   readonly mayHaveUnknownExports: (material: MaterialHistory) => boolean;
   /** Returns an export that no key of this server imported. Whoever has its unwrapping key has the material. */
-  readonly escaped: (material: MaterialHistory) => HsmExport | undefined;
+  readonly escaped: (material: MaterialHistory) => Export | undefined;
 }
 
 const locationFacts: Readonly<Record<MaterialHistory['backend'], typeof engineFacts>> = {
@@ -48,25 +52,43 @@ export const materialFacts = (context: MaterialContext, key: KeyHistory): readon
   ]);
 
 /** Returns the material's origin. A single untraced import or export makes it `outside`. */
-function originFacts(
-  { knowsHsm, mayHaveUnknownExports, escaped }: MaterialContext,
-  key: KeyHistory,
-  material: MaterialHistory,
-): readonly Fact[] {
+function originFacts(context: MaterialContext, key: KeyHistory, material: MaterialHistory): readonly Fact[] {
+  const { knowsHsm, mayHaveUnknownExports, escaped } = context;
   const came = (from: FactOf<'came'>['from'], entry?: string): readonly Fact[] =>
     withBasis(recorded('lineage', entry), { fact: 'came', material: material.id, from });
   const left = escaped(material);
   if (left !== undefined) return came('outside', `export/${left.wrappedHash}`);
   if (mayHaveUnknownExports(material)) return came('outside');
+  const imported = (entry?: string) => [...came('outside', entry), ...importerFacts(context, key, material)];
+  if (material.hsmOrigin === 'imported' || material.hsmOrigin === 'unwrapped') return imported();
   if (key.name === undefined) return came(material.wasOutside ? 'outside' : 'inside');
   const arrivals = material.lineage.filter(({ event }) => event === 'imported');
   const unknown = arrivals.find((arrival) => !isReceipted(arrival, knowsHsm));
-  if (unknown !== undefined) return came('outside', unknown.eventId);
+  if (unknown !== undefined) return imported(unknown.eventId);
   const [first] = arrivals;
   if (first !== undefined) return came('receipt', first.eventId);
   const made = material.lineage.find(({ event }) => event === 'made' || event === 'replicated');
   return made === undefined ? came('outside') : came('inside', made.eventId);
 }
+
+const IMPORTER_ONLY = 'only whoever imported the key has its original';
+
+/** Whether the fact is the assumption that the owner has the only original of an imported key. */
+export const isImportersOnly = ({ basis }: Fact): boolean =>
+  basis.basis === 'assumed' && basis.because === IMPORTER_ONLY;
+
+/**
+ * No record can show who else has seen an original. "Not known" for everybody would hide every other difference, so the
+ * answers assume the purpose of an import, and say so (report/caveats.ts). A declared holder replaces the assumption.
+ */
+const importerFacts = (
+  { people, tenantOf }: MaterialContext,
+  { account }: KeyHistory,
+  { id: material }: MaterialHistory,
+): readonly Fact[] =>
+  people.each('sole').some((declared) => declared.material === material)
+    ? []
+    : withBasis(assumed(IMPORTER_ONLY), { fact: 'sole', party: tenantOf(account), material });
 
 const isReceipted = ({ arrival }: LineageRecord, knowsHsm: (lineage: string) => boolean): boolean =>
   arrival?.from !== undefined && knowsHsm(arrival.from.lineage);

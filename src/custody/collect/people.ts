@@ -75,6 +75,10 @@ export class People {
     return [...declared.map(({ party }) => party), ...SERVER_ROLES.filter((kind) => !this.isDeclared(kind))];
   }
 
+  /** A role's placeholder stays the operator's after the role gets a name: it stands for the people of the time before. */
+  worksForOperator = (party: string): boolean =>
+    this.operators.includes(party) || (SERVER_ROLES.some((role) => role === party) && !this.owner(party));
+
   isUnnamed = (party: string): boolean => party.startsWith(UNNAMED);
 
   get #unconfinedStaff(): readonly string[] {

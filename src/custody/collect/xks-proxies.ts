@@ -12,6 +12,7 @@ import { listProxies, type ProxyRecord, proxyArn } from '../../services/xks/inde
 import { toIsoTime } from '../basis.ts';
 import type { AccessStep, Cuts } from './access-path.ts';
 import type { Gate } from './gates.ts';
+import type { Question } from './question.ts';
 import type { Credentials, Sources } from './sources.ts';
 import { Steps } from './steps.ts';
 
@@ -82,7 +83,9 @@ export class XksProxies {
   }
 
   /** Returns paragraphs on what the provider has and can do. */
-  async notes({ deliveries }: Sources, arn: string): Promise<readonly string[]> {
+  async notes({ deliveries }: Sources, { subject }: Question): Promise<readonly string[]> {
+    if (!('key' in subject)) return [];
+    const arn = subject.key;
     const present = Array.from(this.#byKey.get(arn) ?? [], proxyArn);
     const uses = (await deliveries(xksTopic(arn))).filter(({ last }) => Number.isFinite(last));
     const first = uses.reduce((time, use) => Math.min(time, use.first), Infinity);

@@ -1,7 +1,6 @@
-/**
- * Lists the worst-case assumptions of a report, each with the declaration that would replace it: an item of the setting
- * `facts` (docs/reference/declared-facts.md), without its author and date.
- */
+/** Lists the worst-case assumptions of a report, each with the `lockholm custody declare` that would replace it. */
+import { quoteForShell } from '../../core/printable.ts';
+import { FRONT } from '../collect/names.ts';
 import { SERVER_ROLES } from '../collect/people.ts';
 import { withDefaults } from '../defaults.ts';
 import type { Fact, Facts } from '../facts.ts';
@@ -13,13 +12,13 @@ export interface Assumption {
   readonly assumed: string;
   /** The names of the parties or things concerned. */
   readonly names: readonly string[];
-  /** A sample declaration for one of the names. */
+  /** The command that declares it for one of the names. Words in capitals are for the reader to fill in. */
   readonly declare: string;
 }
 
 interface Topic extends Omit<Assumption, 'names' | 'declare'> {
   readonly names: (facts: readonly Fact[]) => readonly string[];
-  readonly declare: (name: string, facts: readonly Fact[]) => string;
+  readonly declare: (name: string) => string;
 }
 
 const ABOUT_LAWS = 'each party’s jurisdiction';
@@ -29,7 +28,7 @@ export function missingOptions(all: readonly Assumption[]): readonly string[] {
   const lawless = all.find(({ about }) => about === ABOUT_LAWS)?.names ?? [];
   const options = [
     // Once administrators are named, `root` stands for those of the time before, to whom no later law applies.
-    ['--law operator=LAW', SERVER_ROLES.filter((role) => role !== 'root')],
+    ['--law LAW', SERVER_ROLES.filter((role) => role !== 'root')],
     ['--provider NAME', ['host-provider']],
     ['--law owner=LAW', tenantKinds],
   ] as const;
@@ -38,12 +37,14 @@ export function missingOptions(all: readonly Assumption[]): readonly string[] {
   );
 }
 
-const quoted = (name: string): string => JSON.stringify(name);
-/** Returns a template for declaring the law that a party is under. */
-export const declareLaw = (party: string): string => `{fact: law, party: ${quoted(party)}, law: LAW}`;
-/** Returns a template for declaring the only outside holder of a material. */
-export const soleHolderAdvice = (material: string): string =>
-  `{fact: sole, party: NAME, material: ${quoted(material)}}`;
+/** Returns the command with these options. */
+export const declareCommand = (...options: readonly string[]): string =>
+  ['lockholm custody declare', ...options.map(quoteForShell)].join(' ');
+/** Returns the command that declares the law that a party is under. */
+export const declareLaw = (party: string): string => declareCommand('--law', `${party}=LAW`);
+/** Returns the command that declares the only outside holder of a material. */
+export const soleHolderAdvice = (material: string, party = 'NAME'): string =>
+  declareCommand('--only-copy', `${material}=${party}`);
 
 const isThief = (party: string): boolean => party.startsWith('thief-');
 const hostsIn = (facts: readonly Fact[]): readonly string[] =>
@@ -69,7 +70,7 @@ const topics: readonly Topic[] = [
     about: 'who is root on the machine',
     assumed: 'the operator',
     names: (facts) => assumedOf(facts, 'root').flatMap(({ party, host }) => (isThief(party) ? [] : [host])),
-    declare: (host) => `{fact: root, party: NAME, host: ${quoted(host)}}`,
+    declare: (host) => declareCommand('--machine', host, '--root', 'NAME'),
   },
   {
     about: 'who rents the machine out',
@@ -79,7 +80,7 @@ const topics: readonly Topic[] = [
       const known = new Set(declared.map(({ host }) => host));
       return hostsIn(facts).filter((host) => !known.has(host));
     },
-    declare: (host) => `{fact: provider, party: NAME, host: ${quoted(host)}}`,
+    declare: (host) => declareCommand('--machine', host, '--provider', 'NAME'),
   },
   {
     about: 'who the people are',
@@ -88,10 +89,7 @@ const topics: readonly Topic[] = [
       assumedOf(facts, 'party').flatMap(({ party, kind }) =>
         isThief(party) || !partyKinds.some((known) => known === kind) ? [] : [party],
       ),
-    declare: (kind, facts) => {
-      const owner = assumedOf(facts, 'party').find(({ party }) => party === kind)?.owner;
-      return `{fact: party, party: NAME, kind: ${kind}, owner: ${owner}}`;
-    },
+    declare: (kind) => declareCommand('--role', `NAME=${kind}`),
   },
   {
     about: 'whether staff are confined to the lockholm command',
@@ -102,19 +100,20 @@ const topics: readonly Topic[] = [
         kind === 'staff' && accounts.has(party) ? [party] : [],
       );
     },
-    declare: (party) => `{fact: confined, party: ${quoted(party)}}`,
+    declare: (party) => declareCommand('--confined', party),
   },
   {
     about: 'who keeps the secrets',
     assumed: 'one of the operator’s people',
     names: (facts) => assumedOf(facts, 'keeper').map(({ secret }) => secret),
-    declare: (secret) => `{fact: keeper, party: NAME, secret: ${quoted(secret)}}`,
+    declare: (secret) => declareCommand('--keeper', `${secret}=NAME`),
   },
   {
     about: 'who chooses the software that runs next',
     assumed: 'somebody who needs nobody’s consent',
-    names: (facts) => assumedOf(facts, 'chooses').map(({ process }) => process),
-    declare: (process) => `{fact: chooses, party: NAME, process: ${quoted(process)}, mode: tenant}`,
+    names: (facts) =>
+      assumedOf(facts, 'chooses').flatMap(({ process }) => (process === FRONT ? process : [])),
+    declare: () => declareCommand('--releases', 'NAME'),
   },
   {
     about: 'whether calls are encrypted in transit',
@@ -123,7 +122,7 @@ const topics: readonly Topic[] = [
       assumedOf(facts, 'proc').flatMap(({ process, role, state }) =>
         role === 'network' && state === 'run' ? [process.replace(/^network before /, '')] : [],
       ),
-    declare: (process) => `{fact: tls, process: ${quoted(process)}}`,
+    declare: () => declareCommand('--tls-proxy', 'yes'),
   },
   {
     about: 'who else has the key material',
@@ -146,7 +145,7 @@ export const assumptionsOf = (of: readonly Facts[]): readonly Assumption[] =>
       return topics.flatMap((topic) => {
         const names = topic.names(facts);
         const [first] = names;
-        return first === undefined ? [] : [{ ...topic, names, declare: topic.declare(first, facts) }];
+        return first === undefined ? [] : [{ ...topic, names, declare: topic.declare(first) }];
       });
     }),
   );

@@ -38,26 +38,16 @@ interface Destination {
 interface Parts {
   readonly sources: ReporterParts;
   readonly collector: Collector;
-  collect(found: FoundSubject): Promise<Collected>;
+  collect(found: FoundSubject, ofCopies?: () => Promise<readonly Fact[]>): Promise<Collected>;
 }
 
 /** Collects a subject's facts. A party that can read where its data was copied to is at best "not known". */
 export async function collectWithCopies(parts: Parts, found: FoundSubject): Promise<Collected> {
-  const collected = await parts.collect(found);
-  const destinations = await holdersOf(parts.sources, found);
-  if (destinations.length === 0) return collected;
-  const doubts =
-    destinations.length > MAX_DESTINATIONS
-      ? untraced(parts)
-      : (await Array.fromAsync(destinations, (each) => doubtsAbout(parts, found, each))).flat();
-  const { at, facts } = collected.facts;
-  const parties = new Set(factsOfKind(facts, 'party').map(({ party }) => party));
-  const added = doubts.filter(
-    (fact) => fact.fact !== 'party' || (!parties.has(fact.party) && parties.add(fact.party)),
-  );
-  const all = { ...collected, facts: { at, facts: [...facts, ...added] } };
-  await parts.sources.admit?.(found, all);
-  return all;
+  return parts.collect(found, async () => {
+    const destinations = await holdersOf(parts.sources, found);
+    if (destinations.length > MAX_DESTINATIONS) return untraced(parts);
+    return (await Array.fromAsync(destinations, (each) => doubtsAbout(parts, found, each))).flat();
+  });
 }
 
 /**
@@ -216,8 +206,11 @@ function readerFacts({ subject }: FoundSubject, { facts }: Collected, doubt: Dou
   const readers = new Set<string>();
   for (const { parties } of able.toSorted((a, b) => a.parties.length - b.parties.length))
     if (!parties.some((party) => readers.has(party))) for (const party of parties) readers.add(party);
+  // Those who are only in the copy's facts, such as the company that hosts its HSMs, bring their own laws.
+  const isOutsider = (party: string) => ladder.judged.parties.owner(party) === party;
   return [
     ...factsOfKind(facts.facts, 'party').filter(({ party }) => readers.has(party)),
+    ...factsOfKind(facts.facts, 'law').filter(({ party }) => readers.has(party) && isOutsider(party)),
     ...[...readers].flatMap((party) => withBasis(recorded('journal'), { fact: 'unproven', party, ...doubt })),
   ];
 }

@@ -10,9 +10,10 @@ import { backupsWith } from '../collect/earlier-keys.ts';
 import { claimsOf, mayHaveUnknownExports } from '../collect/hsm.ts';
 import type { HsmSharing } from '../collect/hsm-facts.ts';
 import type { KeyHistory, MaterialHistory } from '../collect/key-history.ts';
+import { isImportersOnly } from '../collect/materials.ts';
 import { credentialName, devicePinName, sseS3Name, XKS_PROVIDER } from '../collect/names.ts';
 import { factsOfKind, TENANT } from '../facts.ts';
-import { soleHolderAdvice } from './assumptions.ts';
+import { declareCommand, soleHolderAdvice } from './assumptions.ts';
 import { diskNotes } from './disk-subjects.ts';
 import type { FoundSubject } from './found-subject.ts';
 import { ASSUMES } from './words.ts';
@@ -20,6 +21,7 @@ import { ASSUMES } from './words.ts';
 /** Returns the caveats that apply to a subject, as paragraphs for display. */
 export const notesOf = (found: FoundSubject, collected: Collected): readonly string[] => [
   ...collected.readNotes,
+  ...collected.proxyNotes,
   ...(found.kind === 'hsm-cluster'
     ? [
         'This is about all keys in its HSMs that are not on record as having left them. Each key that left, or was brought in, is judged separately, together with its copies.',
@@ -49,6 +51,11 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
         .map((left) => untracedExportNote(left, material)),
     ]),
   ),
+  ...(collected.facts.facts.some(isImportersOnly)
+    ? [
+        `${ASSUMES} you imported the key, that nobody else has its original, and that it was imported nowhere else. The server cannot check that.`,
+      ]
+    : []),
   ...found.keys.flatMap(externalStoreNotes),
   ...diskNotes(found, collected),
   ...earlierKeyNotes(found, collected),
@@ -100,7 +107,7 @@ const deviceNotes = ({ holdings }: Collected): readonly string[] =>
     ),
   ].map(
     (name) =>
-      `Its key is in the device ${name}, and in no backup of Lockholm; copies that were made with the device's own tools are not known. Whoever has the PIN and reaches the device can use the key without any record here, even while the HSMs are locked or the key store is disconnected. The server cannot tell hardware from software, so no verdict relies on the key being unextractable. If the PIN cannot be guessed, declare ${devicePinName(name)} strong: docs/operate/devices.md.`,
+      `Its key is in the device ${name}, and in no backup of Lockholm; copies that were made with the device's own tools are not known. Whoever has the PIN and reaches the device can use the key without any record here, even while the HSMs are locked or the key store is disconnected. The server cannot tell hardware from software, so no verdict relies on the key being unextractable. If the PIN cannot be guessed, declare that: ${declareCommand('--strong', devicePinName(name))}`,
   );
 
 const sharingNotes = ({ holdings }: Collected): readonly string[] => [
@@ -183,7 +190,7 @@ const originNotes: Readonly<Record<string, string>> = {
 };
 
 const soleHolderHint = ({ id }: MaterialHistory): string =>
-  `If only one party has it, declare: ${soleHolderAdvice(id)}.`;
+  `If only one person or company has it, declare that: ${soleHolderAdvice(id)}`;
 
 const untracedExportNote = (
   { hsmId, time, publicKeyHash, isInClear, isTrustedWrap }: HsmExport,
@@ -257,7 +264,7 @@ function databaseNotes(
 ): readonly string[] {
   const until = (deleted: number): string =>
     days === undefined
-      ? 'for as long as that is kept. To say how long, add "retention" for the place "database" to the setting facts'
+      ? 'for as long as that is kept. To say how long, use lockholm custody declare --database-days'
       : `until ${toIsoTime(deleted + days * DAY_MS)}, by the declared retention`;
   return [
     ...keys

@@ -24,6 +24,7 @@ import { wayNamed, waySubject } from '../ways.ts';
 import { supposedSentences, supposeSubject } from '../what-if.ts';
 import { assemblePage, missingOf } from './assemble-page.ts';
 import { type BuildParts, subjectReport } from './build.ts';
+import { caveatsOf } from './caveats.ts';
 import { describeLog, witnessNotes } from './checkpoint.ts';
 import { custodianNotes } from './custodian-notes.ts';
 import { diskNotes } from './disk-subjects.ts';
@@ -46,6 +47,8 @@ export interface FullAnswer extends Answer {
   readonly way: WayId | undefined;
   /** Reasons why the answer is less certain than it looks. */
   readonly warnings: readonly string[];
+  /** What could overturn the answer if it is "No" or "Only through". Empty for the other levels. */
+  readonly caveats: readonly string[];
   /** Details that belong with the proof. */
   readonly notes: readonly string[];
   /** The suppositions of the question. Empty if it is about the present. */
@@ -260,7 +263,7 @@ export class Reporter {
       actor: actorId,
       question: own.by,
       cell: cell.text,
-      answer: [`${answer}: ${how}.`, ...(isSafe(level) ? unsavedSecretsNotes(collected) : [])].join(' '),
+      answer: [`${answer}: ${how}.`, ...caveatsOf(level, found, collected, collector)].join(' '),
       inFull: cell.inFull,
       paths: paths('now'),
       ...(cell.fromNextStart && { fromNextStart: paths('nextStart') }),
@@ -295,9 +298,11 @@ export class Reporter {
         return diagramsOf({ ladder: named.ladder, actor, standing, what: shortName(found), calls, changes });
       },
       warnings: [...this.#warnings(collector), ...log.warnings],
+      caveats: caveatsOf(answer.level, found, collected, collector),
       notes: [
         ...witnessNotes(answer.noticed, log, this.#parts.now()),
-        ...collected.readNotes,
+        ...(isSafe(answer.level) ? [] : collected.readNotes),
+        ...collected.proxyNotes,
         ...diskNotes(found, collected),
         ...named.notes,
         ...(collector.custodianContext.custodians ? await custodianNotes(collector, this.#parts) : []),

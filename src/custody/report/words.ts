@@ -94,11 +94,11 @@ export function exposureLines(
   );
 }
 
-/** Describes each assumption, followed by a line to add to the setting `facts`. */
+/** Describes each assumption, followed by the command that replaces it. */
 export const undeclared = ({ unknown }: Pick<Report, 'unknown'>): readonly string[] =>
   unknown.flatMap(({ about, assumed, names, declare }) => [
     `${about}: ${namesOf(names)}. Assumed: ${assumed}.`,
-    `  - ${declare}`,
+    `  ${declare}`,
   ]);
 
 /** Summarises the assumptions in one sentence, followed by the command that replaces them. */
@@ -108,7 +108,7 @@ export const assumedWords = ({ unknown }: Pick<Report, 'unknown'>, isForTenant =
     : [
         `Nobody declared ${namesOf(unknown.map(({ about }) => about))}: the worst is assumed.`,
         isForTenant
-          ? 'Ask the operator to declare it: lockholm custody declare'
+          ? 'Declare your own law with lockholm custody declare --profile NAME --law LAW, and ask the operator for the rest.'
           : ['To declare it: lockholm custody declare', ...missingOptions(unknown).slice(0, 2)].join(' '),
       ];
 
@@ -121,8 +121,7 @@ export const supposition = ({ host, stopped }: Pick<Report, 'host' | 'stopped'>)
     : [];
 
 export const UNDECLARED = 'To get a more exact answer, declare';
-export const HOW_TO_DECLARE =
-  'lockholm custody declare asks for the most important of them. Each is an item of the setting facts, with declared-by and declared-at; NAME and LAW are yours to fill in.';
+export const HOW_TO_DECLARE = 'The operator runs these commands, with real names in place of NAME and LAW.';
 
 /** Describes each earlier set of declarations, with the period in which it applied. */
 export const before = (

@@ -2,12 +2,15 @@
 
 import type { AccountId } from '../../core/ids.ts';
 import type { CustodySubject } from '../../core/shapes/lockholm.ts';
+import { getRules } from '../../platform/service/custodians/rules.ts';
 import type { CustodyApi } from '../../services/lockholm/index.ts';
 import { custodyApi, PAGE, refuseUnknown } from '../api.ts';
 import { toReader } from '../compare.ts';
 import { listKeyDependents } from '../key-dependents.ts';
+import { delayedNoticeCaveats } from '../report/caveats.ts';
 import { declarationWords } from '../report/declaration-words.ts';
 import { findingsOf } from '../report/findings.ts';
+import { assumptionNotes } from '../report/overview.ts';
 import type { ReporterParts } from '../report/parts.ts';
 import { partyWords } from '../report/party-names.ts';
 import type { SubjectReport } from '../report/report.ts';
@@ -55,6 +58,7 @@ export function tenantApi(sources: ReporterParts, account: AccountId): CustodyAp
         })),
         Omitted: omitted.flatMap(({ name, reason, empty }) => (empty ? [] : { Name: name, Reason: reason })),
         Warnings: warnings,
+        Caveats: [...delayedNoticeCaveats(await getRules(sources.rows)), ...assumptionNotes(subjects)],
         Next: next,
       };
     },

@@ -9,8 +9,13 @@ export type ReloadOutcome =
 
 export type ReloadedSettings = ValueOf<typeof output>;
 
-/** `SettingsFile` is empty if the server has none. */
-const output = structure({ Changed: listOf(text), NeedRestart: listOf(text), SettingsFile: text });
+/** `SettingsFile` is empty if the server has none. It then reads a lockholm.yaml that appears in `WorkingFolder`. */
+const output = structure({
+  Changed: listOf(text),
+  NeedRestart: listOf(text),
+  SettingsFile: text,
+  WorkingFolder: text,
+});
 
 /** Reads the settings again, as a SIGHUP does. `heldBack` names those that custodians have yet to approve. */
 export const reloadSettings = (reload: () => Promise<ReloadOutcome>, heldBack: () => readonly string[]) =>
@@ -31,6 +36,11 @@ export const reloadSettings = (reload: () => Promise<ReloadOutcome>, heldBack: (
           'ApprovalRequiredException',
           `The settings were reloaded, except those that need the custodians' approval: ${held.join(', ')}. To ask for it: lockholm custodians settings`,
         );
-      return { Changed: changed, NeedRestart: needRestart, SettingsFile: outcome.file ?? '' };
+      return {
+        Changed: changed,
+        NeedRestart: needRestart,
+        SettingsFile: outcome.file ?? '',
+        WorkingFolder: process.cwd(),
+      };
     },
   });

@@ -71,7 +71,14 @@ export {
 } from './cluster.ts';
 export { Clusters } from './clusters.ts';
 export { clusterIdIn } from './ids.ts';
-export { isTenantMachine, type TenantMachine, tenantMachineTable } from './machines/machine.ts';
+export { declareHsmMachine } from './machines/declare.ts';
+export {
+  isTenantMachine,
+  type MachineProvider,
+  presentProvider,
+  type TenantMachine,
+  tenantMachineTable,
+} from './machines/machine.ts';
 export {
   addHsmMachine,
   listHsmMachines,

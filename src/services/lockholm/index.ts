@@ -7,7 +7,13 @@ import { ConsoleSessions } from '../../platform/auth/console-sessions.ts';
 import { defineService } from '../../platform/service/definition.ts';
 import type { Platform } from '../../platform/service/platform.ts';
 import { noResource } from '../../platform/service/resolvers.ts';
-import { addHsmMachine, cloudHsmService, listHsmMachines, removeHsmMachine } from '../cloudhsm/index.ts';
+import {
+  addHsmMachine,
+  cloudHsmService,
+  declareHsmMachine,
+  listHsmMachines,
+  removeHsmMachine,
+} from '../cloudhsm/index.ts';
 import { cloudTrailService } from '../cloudtrail/index.ts';
 import { ec2Service, getVolumeConnection, revokeVolumeConnection } from '../ec2/index.ts';
 import { getAccountLaw, putAccountLaw } from './account-law.ts';
@@ -96,6 +102,7 @@ export const lockholmService = defineService<Parts, Parts, keyof typeof model.op
     getVolumeConnection,
     revokeVolumeConnection,
     addHsmMachine,
+    declareHsmMachine,
     listHsmMachines,
     removeHsmMachine,
     question('AskCustody', ['Who', 'Subject', 'Stopped', 'WhatIf', 'SetUp']),
@@ -129,6 +136,7 @@ export const lockholmService = defineService<Parts, Parts, keyof typeof model.op
     RevokeVolumeConnection: 'none',
     // A machine gets the keys of a cluster only if an administrator of its HSMs activates or approves one there.
     AddHsmMachine: 'none',
+    DeclareHsmMachine: 'none',
     ListHsmMachines: 'none',
     RemoveHsmMachine: 'none',
     // The link's session is the caller's own credential in another form: it has the same rights, and ends with it.

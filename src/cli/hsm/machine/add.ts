@@ -5,12 +5,14 @@ import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../../../core/errors.ts';
+import { NOBODY } from '../../../core/laws.ts';
 import * as model from '../../../core/shapes/lockholm.ts';
 import { addressText } from '../../../hsm/client/address.ts';
 import { isOwnAddress } from '../../../hsm-host/own-address.ts';
 import { ApiClient, ApiFailure } from '../../api-client.ts';
 import type { ProfileOptions } from '../../api-profile.ts';
 import { commandLine } from '../../command-line.ts';
+import { providerIn } from '../../custody/declare-tenant.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { printNotice } from '../../output.ts';
 import type { Stopped } from '../../serve.ts';
@@ -19,6 +21,8 @@ export interface AddOptions extends ProfileOptions {
   readonly listen?: string;
   readonly address?: string;
   readonly zones?: string;
+  readonly provider?: string;
+  readonly providerLaw?: string;
 }
 
 export interface RunningHost {
@@ -40,9 +44,10 @@ const RETRY_MS = 5_000;
 
 /** Returns the host's default flags, and a function that adds it and returns what to print. Undefined without a profile. */
 export async function planMachine(options: AddOptions) {
+  const provider = providerIn(options);
   if (options.profile === undefined) {
-    if ((options.address ?? options.zones) === undefined) return undefined;
-    throw new Failure('--address and --zones need --profile.', EXIT_USAGE);
+    if ((options.address ?? options.zones ?? provider) === undefined) return undefined;
+    throw new Failure('--address, --zones and --provider need --profile.', EXIT_USAGE);
   }
   const api = await ApiClient.open(options);
   const { protocol, hostname, origin } = api.endpoint;
@@ -89,7 +94,7 @@ async function addLater(api: ApiClient, host: RunningHost, options: AddOptions):
 async function addMachine(
   api: ApiClient,
   host: RunningHost,
-  { address, zones, profile }: AddOptions,
+  { address, zones, profile, ...answers }: AddOptions,
 ): Promise<string> {
   const colon = host.address.lastIndexOf(':');
   const named = await resolveName(address ?? host.address.slice(0, colon));
@@ -99,6 +104,8 @@ async function addMachine(
     ...{ Address, Port, HostId: host.hostId, Key: host.key.toString('hex') },
     ...(zones !== undefined && { Zones: zones.split(',') }),
   });
+  const provider = providerIn(answers);
+  if (provider) await api.call(model, 'DeclareHsmMachine', { MachineId, ...provider });
   printNotice(`Waiting for the server to connect to ${addressText({ host: Address, port: Port })}...`);
   const machine = await awaitConnection(api, MachineId, host);
   if (!machine?.Connected) {
@@ -114,6 +121,12 @@ async function addMachine(
     ...(machine.OnServer
       ? ["This is one of the server's machines, so the custody report counts it as the operator's."]
       : []),
+    ...(machine.OnServer || machine.Provider !== undefined
+      ? []
+      : [
+          'Custody answers count this machine as rented, under any law. If it is your own:',
+          `  ${commandLine({ profile }, 'custody', 'declare', '--machine', MachineId, '--provider', NOBODY)}`,
+        ]),
   ].join('\n');
 }
 

@@ -3,6 +3,7 @@
 import { hash } from 'node:crypto';
 import { isIP, SocketAddress } from 'node:net';
 import { type AccountId, PARTITION } from '../../../core/ids.ts';
+import type { Law } from '../../../core/laws.ts';
 import type { Binding } from '../../../engine/protocol/binding.ts';
 import { addressMatcher } from '../../../platform/api/http/trusted-proxies.ts';
 import { toAccountOfId } from '../../../platform/database/charges.ts';
@@ -22,9 +23,28 @@ export interface TenantMachine {
   readonly added: number;
   /** Whether it has had an address of a node, or of a host in the settings. */
   readonly wasOnServer: boolean;
+  /** Who the account says rents it out, oldest first. Absent until that is declared. */
+  readonly providers?: readonly MachineProvider[];
   /** Its pre-shared key as a token, in base64. */
   readonly token: string;
 }
+
+export interface MachineProvider {
+  /** A company, or `nobody` for a machine of the account's own. */
+  readonly name: string;
+  readonly laws: readonly Law[];
+  /** The address that the machine had. At another one, the same files may be on another company's hardware. */
+  readonly host: string;
+  /** The ARN of the caller that declared it. Times are milliseconds since the epoch. */
+  readonly by: string;
+  readonly time: number;
+  /** When another provider was declared instead. */
+  readonly until?: number;
+}
+
+/** Returns the provider that is declared for the machine's present address, if any. */
+export const presentProvider = ({ host, providers = [] }: TenantMachine): MachineProvider | undefined =>
+  providers.slice(-1).find((last) => last.host === host);
 
 /** Returns the binding of a machine's token. */
 export const bindingOf = ({ account, id }: Pick<TenantMachine, 'account' | 'id'>): Binding => ({

@@ -19,6 +19,7 @@ import {
   isAllowedAddress,
   isCanonicalAddress,
   notAllowed,
+  presentProvider,
   type TenantMachine,
   tenantMachineId,
   tenantMachineTable,
@@ -122,6 +123,7 @@ export const listHsmMachines = operation('ListHsmMachines', {
         AddedBy: value.addedBy,
         Added: value.added,
         OnServer: value.wasOnServer,
+        Provider: presentProvider(value)?.name,
         Connected: client?.machineId !== undefined,
         ...(client?.problem !== undefined && { Problem: client.problem }),
       };

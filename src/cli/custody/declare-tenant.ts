@@ -1,0 +1,71 @@
+/** `lockholm custody declare` for a tenant, who can declare only its own law and whose its HSM machines are. */
+
+import { NOBODY } from '../../core/laws.ts';
+import * as model from '../../core/shapes/lockholm.ts';
+import { ApiClient } from '../api-client.ts';
+import type { ProfileOptions } from '../api-profile.ts';
+import { EXIT_USAGE, Failure } from '../failure.ts';
+import { ask, type Terminal } from '../hsm/prompt.ts';
+import { print, printJson } from '../output.ts';
+import { type Answers, answered, lawsIn } from './declared-answers.ts';
+
+interface Options extends Answers, ProfileOptions {
+  readonly machine: string | undefined;
+  readonly json?: true;
+}
+
+const FOR_TENANTS: readonly (keyof Answers)[] = ['law', 'provider', 'providerLaw'];
+
+/** Validates `--provider` and `--provider-law` of a tenant's machine. Undefined without them. Throws Failure. */
+export function providerIn({ provider, providerLaw }: Pick<Answers, 'provider' | 'providerLaw'>) {
+  const [Provider, Laws] = [String(provider ?? '').trim(), lawsIn(String(providerLaw ?? ''))];
+  if (Laws.length > 0 && ['', NOBODY].includes(Provider))
+    throw new Failure('--provider-law needs --provider with a name.', EXIT_USAGE);
+  return Provider === '' ? undefined : { Provider, Laws };
+}
+
+export async function declareAsTenant(options: Options, on: Terminal): Promise<void> {
+  const laws = [options.law ?? []].flat().join();
+  if (answered(options).some((name) => !FOR_TENANTS.includes(name)) || laws.includes('='))
+    throw new Failure(
+      'A tenant can declare its own law with --law, and whose its HSM machine is with --provider. Ask the operator to declare the rest.',
+      EXIT_USAGE,
+    );
+  const api = await ApiClient.open(options);
+  const provider = providerIn(options);
+  const machine = provider && (await findMachine(api, options.machine));
+  const isAsking = answered(options).length === 0 && on.input.isTTY && !options.json;
+  const Laws = lawsIn(isAsking ? await ask('Which law are you under? Such as DE, or US,DE: ', '', on) : laws);
+  const account =
+    Laws.length > 0
+      ? await api.call(model, 'PutAccountLaw', { Laws })
+      : provider === undefined && (await api.call(model, 'GetAccountLaw', {}));
+  if (provider && machine)
+    await api.call(model, 'DeclareHsmMachine', { MachineId: machine.MachineId, ...provider });
+  if (options.json) return printJson({ ...account, ...(machine && { MachineId: machine.MachineId }) });
+  if (account)
+    print(
+      account.Laws.length === 0
+        ? 'The account has declared no law.'
+        : `The account is under the law of ${account.Laws.join(', ')}.`,
+    );
+  if (provider && machine)
+    print(
+      `The HSM machine ${machine.Address} is ${provider.Provider === NOBODY ? 'your own' : `rented from ${provider.Provider}`}.`,
+    );
+}
+
+/** `name` is an address or an id. Without it, the account must have exactly one machine. */
+async function findMachine(api: ApiClient, name: string | undefined): Promise<model.HsmMachine> {
+  const { Machines } = await api.call(model, 'ListHsmMachines', {});
+  const [found, ...others] = Machines.filter(
+    ({ Address, MachineId }) => name === undefined || name === Address || name === MachineId,
+  );
+  if (found !== undefined && others.length === 0) return found;
+  throw new Failure(
+    Machines.length === 0
+      ? 'The account has no HSM machine, and only the operator can declare whose the server’s machine is.'
+      : `Name one of your HSM machines with --machine: ${Machines.map((each) => `${each.MachineId} (${each.Address})`).join(', ')}`,
+    EXIT_USAGE,
+  );
+}
