@@ -13,8 +13,8 @@ const path = join(import.meta.dirname, '..', 'docs', 'images', 'who-could-read-i
 
 await using closing = new AsyncDisposableStack();
 const folder = closing.use(await mkdtempDisposable(join(tmpdir(), 'lockholm-picture-'))).path;
-const parties = ['--self-hosted', '000000000000', '--provider', 'Example Cloud'];
-const laws = ['--law', 'Example Cloud=US', '--law', 'owner=DE'];
+const parties = ['--self-hosted', 'yes', '--provider', 'Example Cloud'];
+const laws = ['--provider-law', 'US', '--law', 'DE'];
 execFileSync(process.execPath, [lockholmMain, 'custody', 'declare', ...parties, ...laws], {
   cwd: folder,
   stdio: 'pipe',

@@ -157,7 +157,7 @@ test('an account that is declared as root is a tenant, also if it was filed unde
     '{fact: party, party: shop, kind: root, owner: operator, declared-by: Ann, declared-at: 2026-12-17}';
   await writeFile(path('facts.yaml'), `facts:\n  - ${before}\n`);
   const { stdout } = await lockholm([
-    ...['custody', 'declare', '--root', 'shop,Ann', '--host', 'hsms', '--json'],
+    ...['custody', 'declare', '--root', 'shop,Ann', '--machine', 'hsms', '--json'],
     ...['--config', path('facts.yaml'), '--data', server.data],
   ]);
   const facts: readonly Record<string, string>[] = JSON.parse(stdout);

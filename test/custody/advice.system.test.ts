@@ -23,6 +23,7 @@ const declared = (root: string) =>
   [
     { fact: 'party', party: 'Example', kind: 'tenant', owner: 'tenant' },
     { fact: 'root', party: 'Example', host: 'localhost' },
+    { fact: 'provider', party: 'Example', host: 'localhost' },
     { fact: 'party', party: 'partner', kind: 'other-account', owner: 'partner' },
     { fact: 'party', party: root, kind: 'root', owner: 'operator' },
     { fact: 'root', party: root, host: hostname() },

@@ -45,19 +45,14 @@ test('a withdrawn imported key is not advised to move to a key that the operator
   const backups = [backupAt(kms.clock.time)];
   await kms.call('DeleteImportedKeyMaterial', { KeyId });
   const first = await reporterOf(kms, { backups }).ask('operator', KeyId);
-  assert.deepEqual([first.next, first.after?.level], ['Remove the earlier copies.', 'not-known']);
-  const { level: without, next, after: promised, steps } = await reporterOf(kms).ask('operator', KeyId);
-  assert.deepEqual([without, next], ['not-known', 'Make sure that you have the only copy of the key.']);
-  const material = /material (\w+)\.$/.exec(steps[0] ?? '')?.[1] ?? '';
-  const declared = [declare('sole', { party: 'tenant', material })];
-  const { answer } = await reporterOf(kms, { declared }).ask('operator', KeyId);
-  assert.deepEqual([promised?.answer, answer], ['Only through you', 'Only through you']);
-  const { level, next: forTenant } = await reporterOf(kms, { sources: { viewer: ACCOUNT } }).ask(
-    'operator',
-    KeyId,
-  );
-  assert.equal(level, 'not-known');
-  assert.doesNotMatch(forTenant, /only copy/, 'a tenant’s report cannot rule out a second import');
+  assert.deepEqual([first.next, first.after?.level], ['Remove the earlier copies.', 'only-through']);
+  for (const given of [{}, { sources: { viewer: ACCOUNT } }]) {
+    const ask = (who: string) => reporterOf(kms, given).ask(who, KeyId);
+    const [provider, strangers] = [await ask('operator'), await ask('strangers')];
+    assert.deepEqual([provider.answer, strangers.answer], ['Only through you', 'No']);
+    for (const { caveats } of [provider, strangers])
+      assert.deepEqual(caveats, ['This assumes that only you have the original of the imported key.']);
+  }
 });
 
 test('an object with an unknown history is in doubt for a thief of a backup', async () => {

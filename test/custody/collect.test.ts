@@ -183,8 +183,8 @@ for (const [name, given, backed, ...expected] of [
     const arn = await hsmKey(kms);
     const backups = backed ? [backupAt(kms.clock.time)] : [];
     const machine = { listensBeyondHost: true };
-    const tenants = declare('root', { party: 'tenant', host: 'tenants' });
-    const declared = name === '4t' ? [...commandOnly, tenants] : commandOnly;
+    const tenants = ['root', 'provider'].map((fact) => declare(fact, { party: 'tenant', host: 'tenants' }));
+    const declared = name === '4t' ? [...commandOnly, ...tenants] : commandOnly;
     assert.deepEqual(
       await cells(arn, { hsm: inClusters(given as HsmCluster), backups, machine, declared }),
       expected,
@@ -280,8 +280,8 @@ test('case 6: made in an HSM, wrapped out, imported, with the HSM’s receipt', 
     (await judged(KeyId, { hsm: unheard })).notes.join(),
     /removed before it reported.*--only-copy/,
   );
-  // If this server does not know the HSMs, it cannot say who has their content.
-  assert.match((await cells(KeyId, { backups }))[0]?.material ?? '', /^O or (?:T or )?not known/);
+  // If this server does not know the HSMs, the import is like any other.
+  assert.match((await judged(KeyId, { backups })).notes.join(), /assumes that you imported the key/);
   await kms.call('DeleteImportedKeyMaterial', { KeyId });
   assert.deepEqual(await cells(KeyId, { hsm }), [
     both(onlyThrough('tenant')),
@@ -315,11 +315,11 @@ test('an export to an unknown holder counts even from a deleted cluster of anoth
   assert.match((await cells(KeyId, { hsm }))[0]?.material ?? '', /^O or (?:T or )?not known/);
 });
 
-test("case 3d: deleted material whose only copy is declared to be the tenant's", async () => {
+test("case 3d: deleted material whose only copy is the importer's, whether that is assumed or declared", async () => {
   const { KeyId } = await emptyKey();
   await importInto(KeyId, randomBytes(32));
   await kms.call('DeleteImportedKeyMaterial', { KeyId });
-  assert.deepEqual(await cells(KeyId), everywhere('not known'));
+  assert.deepEqual(await cells(KeyId), everywhere(onlyThrough('tenant')));
   const [material] = (await judged(KeyId)).lineage;
   const tenant = declare('party', { party: 'Example', kind: 'tenant', owner: 'tenant' });
   const sole = declare('sole', { party: 'Example', material: material?.material ?? '' });

@@ -23,6 +23,7 @@ const declared = [
   declare('root', { party: 'tenant', host: 'own' }),
   declare('root', { party: 'tenant', host: 'own-too' }),
   declare('root', { party: 'partner', host: 'partners' }),
+  declare('provider', { party: 'partner', host: 'partners' }),
 ];
 const hsm = new Clusters({
   rows: kms.rows,

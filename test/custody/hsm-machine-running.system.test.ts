@@ -16,6 +16,7 @@ const by = { 'declared-by': 'A', 'declared-at': '2026-11-24' };
 const tenants = [
   { fact: 'party', party: 'Example', kind: 'tenant', owner: 'tenant', ...by },
   { fact: 'root', party: 'Example', host: 'localhost', ...by },
+  { fact: 'provider', party: 'Example', host: 'localhost', ...by },
 ];
 
 test("the operator's unaided access to HSMs on the tenant's machine", async () => {

@@ -106,7 +106,8 @@ test('a read under the present permissions that has no path is reported as a def
       deliveries: async (topic: string) => (topic === arn ? [read] : []),
       permissionsChangedAt: () => changed,
     };
-    return /defect in Lockholm/.test((await reporterOf(kms, { sources }).ask('anybody', arn)).notes.join());
+    const { notes, caveats } = await reporterOf(kms, { sources }).ask('anybody', arn);
+    return /defect in Lockholm/.test([...caveats, ...notes].join());
   };
   const closed = await newKey();
   assert.equal(await isDefect(closed, time - 6), true);

@@ -106,7 +106,7 @@ test('on request the report shows the details behind its verdicts', async () => 
     /arn:aws:iam::000000000000:root: 1 data keys in clear, 0 plaintexts/,
     /law\(staff, EU\), by <b>A<\/b>, 2026-11-24/,
     /^To get a more exact answer, declare$/m,
-    /who rents the machine out: .*\. Assumed: .*\.\s+- \{fact: provider, party: NAME, host: /,
+    /who rents the machine out: .*\. Assumed: .*\.\s+lockholm custody declare --machine \S+ --provider NAME/,
     /Valid at 20.* audit log: \d+ entries, head/,
   ])
     assert.match(stdout, wanted);

@@ -100,7 +100,12 @@ function declarationsOf({ laws, machine, isSelfHosted, key, backup }: SetUp) {
       ? [company('Acme', 'host-provider'), { fact: 'provider', party: 'Acme', host: 'this' }]
       : []),
     ...(backup === 'bucket' ? [company('Vault', 'backup-provider')] : []),
-    ...(key.startsWith('own') ? [{ fact: 'root', party: 'tenant', host: 'localhost' }] : []),
+    ...(key.startsWith('own')
+      ? [
+          { fact: 'root', party: 'tenant', host: 'localhost' },
+          { fact: 'provider', party: 'tenant', host: 'localhost' },
+        ]
+      : []),
     ...Object.entries(laws).flatMap(([party, { declared }]) =>
       declared && named.includes(party) ? { fact: 'law', party, law: declared } : [],
     ),

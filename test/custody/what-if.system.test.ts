@@ -21,6 +21,7 @@ const declared = [
   { fact: 'party', party: 'Example', kind: 'tenant', owner: 'tenant' },
   { fact: 'law', party: 'Example', law: 'DE' },
   { fact: 'root', party: 'Example', host: 'localhost' },
+  { fact: 'provider', party: 'Example', host: 'localhost' },
 ].map((fact) => ({ ...fact, 'declared-by': 'A', 'declared-at': '2026-11-24' }));
 
 const closing = new AsyncDisposableStack();

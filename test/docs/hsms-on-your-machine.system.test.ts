@@ -67,7 +67,7 @@ test('one file gives aws and lockholm a profile with the endpoint, the CA and th
 });
 
 test('the tenant gets a key in HSMs on the machine that it added, which then cannot be removed', async () => {
-  assert.equal(hostCommand?.trim(), 'lockholm hsm host --profile shop --data hsms');
+  assert.equal(hostCommand?.trim(), 'lockholm hsm host --profile shop --data hsms --provider nobody');
   machine = await startHost();
   assert.match(machine.output(), /server is connected.*counts it as the operator's/s);
   assert.match(await shell(`${commands}\nls hsms/hsm`), /connected\n +added by .*\nhsm-\w+\nhsm-\w+\n$/);

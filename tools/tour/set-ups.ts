@@ -31,7 +31,11 @@ export const startProvider = async (folder: string, hasConsole: boolean): Promis
 /** A server keeps all its HSMs in one place, so HSMs on the customer's machine need a second server of the provider. */
 export async function startProviderWithOwnHsms(folder: string): Promise<Server> {
   const hsms = join(folder, 'own-hsms');
-  const facts = [...atProvider, { fact: 'root', party: 'the customer', host: 'localhost' }];
+  const facts = [
+    ...atProvider,
+    { fact: 'root', party: 'the customer', host: 'localhost' },
+    { fact: 'provider', party: 'the customer', host: 'localhost' },
+  ];
   const settings = {
     'hsm-host': await startHsmHost(hsms),
     'hsm-host-key': join(hsms, 'hsm-host-key'),

@@ -33,7 +33,7 @@ export const crosswalk: readonly CrosswalkRow[] = [
     commonlySaid: 'Bring your own key, and it is yours.',
     awsStates:
       'The customer keeps a copy, sets an expiry and deletes at once; while it is imported the service uses it as its own.',
-    here: 'Whoever runs the server can read it while the key is imported. After its deletion nobody can say who has it, since nobody recorded who had it before.',
+    here: 'Whoever runs the server can read it while the key is imported. After its deletion the answers assume that only you have the original.',
     why: 'Importing adds a holder and removes none.',
   },
   {

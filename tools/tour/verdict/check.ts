@@ -54,9 +54,7 @@ export function levelContradictions(
   return Parties.flatMap(({ Actor }, index) => {
     const supposed = Ways.find(({ Id }) => Id === way)?.Ratings[index]?.Level;
     const real = answers.find(({ actor }) => actor === Actor)?.level;
-    // The comparison supposes that you have the only other copy of an imported key, which nobody has declared here.
-    const isUndeclared = way === 'imported-key' && real === 'not-known' && supposed === 'only-through';
-    return real === supposed || isUndeclared
+    return real === supposed
       ? []
       : `${way}: ${Actor} gets ${real} for the real key, and ${supposed} in the comparison`;
   });
