@@ -51,7 +51,8 @@ async function shell(script: string): Promise<string> {
   return stdout;
 }
 const [hostCommand, commands = ''] = shellBlocks('docs/use/hsms-on-your-machine.md');
-const startHost = () => startHsmMachine(path('hsms'), hostAddress, ['--profile', 'shop'], env);
+const startHost = () =>
+  startHsmMachine(path('hsms'), hostAddress, ['--profile', 'shop', '--provider', 'nobody'], env);
 const tenant = async () => new ApiClient(await loadProfile({ data, profile: 'shop' }, env));
 const encrypt = async () =>
   (await tenant()).call(kms, 'Encrypt', { KeyId: 'alias/papers', Plaintext: Buffer.of(1) });
@@ -70,7 +71,10 @@ test('the tenant gets a key in HSMs on the machine that it added, which then can
   assert.equal(hostCommand?.trim(), 'lockholm hsm host --profile shop --data hsms --provider nobody');
   machine = await startHost();
   assert.match(machine.output(), /server is connected.*counts it as the operator's/s);
-  assert.match(await shell(`${commands}\nls hsms/hsm`), /connected\n +added by .*\nhsm-\w+\nhsm-\w+\n$/);
+  assert.match(
+    await shell(`${commands}\nls hsms/hsm`),
+    /connected\n +added by .*\n +your own\nhsm-\w+\nhsm-\w+\n$/,
+  );
   const MachineId = (await listed())[0]?.MachineId ?? '';
   await assert.rejects(
     (await tenant()).call(own, 'RemoveHsmMachine', { MachineId }),
