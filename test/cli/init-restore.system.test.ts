@@ -1,0 +1,127 @@
+/** Bad input and interruptions of `lockholm init --restore`. test/platforms/lost-machines.platform.test.ts loses real machines. */
+import assert from 'node:assert/strict';
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, before, test } from 'node:test';
+import { createSealFile } from '../../src/engine/seal/file.ts';
+import { lockholm } from '../support/command-line.ts';
+import { person, signedBy } from '../support/custodians.ts';
+import { lockholmMain, programEnvironment } from '../support/environment.ts';
+import { reservePorts } from '../support/free-address.ts';
+
+const cwd = realpathSync(mkdtempSync(join(tmpdir(), 'lockholm-restore-')));
+const at = (path: string): string => join(cwd, path);
+const port = await reservePorts();
+const people = ['ana', 'ben', 'cho'];
+const env = { HOME: at('home'), AWS_SHARED_CREDENTIALS_FILE: at('safe/credentials') };
+let server: ChildProcess | undefined;
+
+async function run(line: string, code = 0): Promise<string> {
+  const { code: exited, stdout, stderr } = await lockholm(line.split(' '), { cwd, env });
+  assert.equal(exited, code, `${line}\n${stdout}${stderr}`);
+  return stdout + stderr;
+}
+
+async function start(): Promise<void> {
+  const config = at('server/lockholm.yaml');
+  server = spawn(process.execPath, [lockholmMain, 'serve', '--config', config], {
+    env: programEnvironment,
+    stdio: 'ignore',
+  });
+  await run(`admin wait --config ${config}`);
+}
+
+async function stop(): Promise<void> {
+  if (server?.kill()) await once(server, 'close');
+}
+
+function sign(path: string, ...names: readonly string[]): void {
+  writeFileSync(path, JSON.stringify(signedBy(JSON.parse(readFileSync(path, 'utf8')), ...names)));
+}
+
+before(async () => {
+  for (const name of people) writeFileSync(at(`${name}.pub`), person(name).sshKey);
+  writeFileSync(at('roots.pem'), readFileSync(join(import.meta.dirname, '../../LICENSE')));
+  await run(
+    `init --folder server --backup backup --recovery-folder safe --law DE --provider nobody --public-url https://127.0.0.1:${port} ` +
+      '--admin-listen 127.0.0.1:0 --console-listen off --custodians ana.pub,ben.pub,cho.pub --backup-ca roots.pem',
+  );
+  await start();
+  sign(at('server/custodians.json'), ...people);
+  await run('custodians run server/custodians.json');
+  await run('key create papers');
+  await stop();
+  for (const lost of ['server', 'home', 'roots.pem']) rmSync(at(lost), { recursive: true });
+});
+after(async () => {
+  await stop();
+  rmSync(cwd, { recursive: true, force: true });
+});
+
+test('bad input gives one sentence, and changes nothing', async () => {
+  for (const name of ['stranger', 'incomplete', 'garbled']) cpSync(at('safe'), at(name), { recursive: true });
+  rmSync(at('stranger/seal'));
+  await createSealFile(at('stranger/seal'));
+  rmSync(at('incomplete/backup-ca'));
+  writeFileSync(at('garbled/seal'), 'not a seal');
+  cpSync(at('backup'), at('damaged'), { recursive: true });
+  const newest = readdirSync(at('damaged/points')).sort().at(-1);
+  writeFileSync(at(`damaged/points/${newest}`), 'damaged');
+  const files = readdirSync(cwd, { recursive: true });
+  for (const [flags, code, message] of [
+    ['nowhere', 2, /has no lockholm.yaml/],
+    ['stranger', 1, /stranger\/seal does not open the point/],
+    ['garbled', 1, /garbled\/seal/],
+    ['incomplete', 2, /name \S+roots.pem, but neither it nor \S+backup-ca exists/],
+    ['safe --backup unmounted', 2, /has no backup: mount its disk/],
+    ['safe --backup damaged', 1, /is damaged.* go back with --at \d/],
+    ['safe --custodians ana.pub,ben.pub,cho.pub', 2, /takes only settings/],
+  ] as const) {
+    const output = await run(`init --folder server --restore ${flags}`, code);
+    assert.match(output, message);
+    assert.equal(output.trim().split('\n').length, 1, output);
+    assert.deepEqual(readdirSync(cwd, { recursive: true }), files);
+  }
+});
+
+test('an interrupted restore and an interrupted promotion both complete when they are run again', async () => {
+  // A killed run leaves this folder, and the file makes the step before the last fail.
+  mkdirSync(at('server/.data.restoring'), { recursive: true });
+  writeFileSync(at('home'), '');
+  assert.match(await run('init --folder server --restore safe', 1), /Restored the state.*repeat the command/s);
+  assert.equal(existsSync(at('server/lockholm.service')), false);
+  rmSync(at('home'));
+  const printed = await run('init --folder server --restore safe');
+  assert.ok(existsSync(at('roots.pem')));
+  await start();
+
+  const [, promote = '', request = ''] = /lockholm (backup promote .* --request (\S+) --by ana) /.exec(printed) ?? [];
+  await run(`${promote} --reason restore`);
+  sign(request, 'ana', 'ben');
+  // The repository can be read, but not written.
+  renameSync(at('backup/partial'), at('partial'));
+  writeFileSync(at('backup/partial'), '');
+  assert.match(await run(`custodians run ${request}`, 1), /run this command again/);
+  rmSync(at('backup/partial'));
+  assert.match(await run(`custodians run ${request}`), /All accounts are resumed/);
+  assert.match(await run('key list'), /alias\/papers|papers/);
+});
+
+test('data that has survived is never replaced', async () => {
+  assert.match(await run('init --folder server --restore safe'), /still has its data/);
+  assert.match(await run('init --folder server --restore safe --at 2020-01-01T00:00:00Z', 2), /has data/);
+});
