@@ -7,6 +7,7 @@ import { createBackup } from './operations/create-backup.ts';
 import { deleteBackup } from './operations/delete-backup.ts';
 import { describeBackup } from './operations/describe-backup.ts';
 import { describeRecovery } from './operations/describe-recovery.ts';
+import { describeVolumeHost, giveUpVolumeHost } from './operations/give-up-volume-host.ts';
 import { beginHandOver, cancelHandOver, describeHandOver } from './operations/hand-over.ts';
 import { listBackups } from './operations/list-backups.ts';
 import { promoteServer } from './operations/promote-server.ts';
@@ -30,6 +31,8 @@ const operatorOperations = (parts: WatchedBackup) =>
     beginHandOver,
     describeHandOver,
     cancelHandOver,
+    describeVolumeHost,
+    giveUpVolumeHost,
   ].map((operation) => operation(parts));
 
 declare module '../platform/service/operator/api.ts' {

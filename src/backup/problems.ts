@@ -5,12 +5,14 @@ import { replacedPath } from '../platform/files/data-files.ts';
 import type { Problems } from '../platform/service/problems.ts';
 import { idsWhere, listed } from '../platform/service/problems.ts';
 import type { StartContext } from '../settings/start-context.ts';
+import type { VolumeClient } from '../volume-host/client.ts';
 import { listBackups } from './record.ts';
 import type { BackupParts } from './status.ts';
 import type { CapturedDisk } from './volumes/captures.ts';
 import { capturedTimes } from './volumes/captures.ts';
 
-export type WatchedBackup = BackupParts & Pick<StartContext, 'settings' | 'live' | 'clock'>;
+export type WatchedBackup = BackupParts &
+  Pick<StartContext, 'settings' | 'live' | 'clock'> & { readonly volumeHost: VolumeClient };
 
 interface BackupState {
   /** The time up to which changes are backed up, in ms since the epoch; 0 if there is no backup. */

@@ -37,6 +37,7 @@ import { CleanStop } from './stop/clean-stop.ts';
 import type { HandOver } from './stop/hand-over.ts';
 import { runHandOvers } from './stop/run-hand-overs.ts';
 import { Captures } from './volumes/captures.ts';
+import { fillReplacementHosts } from './volumes/replacement-host.ts';
 import type { Backup } from './write/backup.ts';
 import { CommitTracker } from './write/commit-tracker.ts';
 import { ContinuousBackup } from './write/continuous.ts';
@@ -239,6 +240,15 @@ export async function bindBackup(front: BackupStart) {
     path,
     continuous,
     lone,
+    volumeHost,
+    /** The leader's work, which MUST NOT begin before the server is promoted. */
+    fillReplacementHosts: fillReplacementHosts({
+      rows,
+      log,
+      events,
+      volumeHost,
+      place: path === null ? undefined : { path, bucket },
+    }),
     loneBounds: () => live.current,
     suspension,
     live,

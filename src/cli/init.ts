@@ -60,7 +60,8 @@ export function registerInit(program: Command): void {
       const { restoreServer } = await import('./init/restore.ts');
       return restoreServer(restore, given, { isDryRun: dryRun, at, findShares: givenShares(command) });
     }
-    if (at !== undefined || share !== undefined) throw new Failure('--at and --share need --restore.', EXIT_USAGE);
+    if (at !== undefined || share !== undefined)
+      throw new Failure('--at and --share need --restore.', EXIT_USAGE);
     await (anotherNode ? addNode(given, dryRun) : createServer(given, dryRun));
   });
 }

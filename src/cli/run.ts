@@ -13,6 +13,7 @@ import { addServerOptions } from './program.ts';
 import { submitFinding } from './review.ts';
 import { followRotation } from './seal/rotate.ts';
 import { showChanged } from './seal/show.ts';
+import { HOST_GIVEN_UP } from './volume/give-up-host.ts';
 
 /** `path` is the file of the request, or `-`. */
 type FollowUp<Output> = (output: Output, data: string, path: string) => Promise<void> | void;
@@ -42,6 +43,7 @@ const followUps: { readonly [Name in OperatorName]?: FollowUp<OperatorOutput<Nam
   ApproveSettings: () =>
     print('Settings that can be reloaded are in force. Restart the server for the others.'),
   ProduceOrder: ({ OrderId }, data, path) => collectArchive(data, OrderId, path),
+  GiveUpVolumeHost: () => print(HOST_GIVEN_UP),
   PromoteServer: (promoted, data) => showPromoted(promoted, data),
   PutRules: () => print('The rules are in force.'),
   AddSealSlot: (state) => showChanged(state),

@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { registerConnect } from './volume/connect.ts';
+import { registerGiveUpHost } from './volume/give-up-host.ts';
 import { registerRevoke } from './volume/revoke.ts';
 
 export function registerVolume(program: Command): void {
@@ -9,4 +10,5 @@ export function registerVolume(program: Command): void {
     .description('use block volumes: docs/use/volumes.md');
   registerConnect(volume);
   registerRevoke(volume);
+  registerGiveUpHost(volume);
 }

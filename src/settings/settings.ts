@@ -37,7 +37,8 @@ export function loadSettings(sources: SettingSources): Settings {
   const names = { env: settingRows.map((known) => known.env), keys: settingRows.map(({ key }) => key) };
   refuseUnknownVariables(env, names);
   const file = flags.config ?? env[CONFIG_VARIABLE];
-  const inFile = file === undefined ? new Map<string, SettingInput>() : readYaml(file, cwd, names, sources.configFolder);
+  const inFile =
+    file === undefined ? new Map<string, SettingInput>() : readYaml(file, cwd, names, sources.configFolder);
   const values: Record<string, unknown> = {};
   const problems: string[] = [];
   for (const setting of settingRows) {

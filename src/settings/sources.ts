@@ -43,7 +43,12 @@ export function refuseUnknownVariables(env: Readonly<NodeJS.ProcessEnv>, names: 
 }
 
 /** Returns a YAML file's values by key. Throws SettingsError if it is unreadable, malformed or has unknown keys. */
-export function readYaml(file: string, cwd: string, names: Names, folder?: string): ReadonlyMap<string, SettingInput> {
+export function readYaml(
+  file: string,
+  cwd: string,
+  names: Names,
+  folder?: string,
+): ReadonlyMap<string, SettingInput> {
   const path = resolve(cwd, file);
   const lines = new LineCounter();
   const document = parseDocument(readText(path), { lineCounter: lines, prettyErrors: false });

@@ -11,11 +11,16 @@ import { toVolumeHost, type VolumeMessageName, type VolumeReply, type VolumeRequ
 
 type VolumeLink = Link<typeof toVolumeHost, VolumeErrorCode>;
 
+/** The requests of a host, over any connection. */
+export type VolumeCalls = Pick<VolumeClient, 'call'>;
+
+type Prepare = (id: string, host: VolumeCalls) => Promise<void>;
+
 /** A host on another machine. */
 export interface RemoteVolumes {
   /** The name or address of the machine. */
   readonly machine: string;
-  /** Rejects, with advice for the operator, if the host with this id must not be used. */
+  /** Rejects, with advice for the operator, if the host with this id must not be used: with VolumeError if that is certain. */
   admit(id: string): Promise<void>;
   /** Called with each new reason of `admit`. */
   onRefused(reason: string): void;
@@ -48,6 +53,7 @@ export class VolumeClient {
   readonly #waiting = new Set<() => void>();
   readonly #blockRequests = new FairQueue(BLOCK_REQUESTS_AT_ONCE, { slots: BLOCK_REQUESTS_AT_ONCE / 2 });
   #link: VolumeLink | undefined;
+  #prepare: Prepare | undefined;
   #isWanted = false;
   #isClosed = false;
 
@@ -71,6 +77,14 @@ export class VolumeClient {
   /** Calls the listener after each new connection. The host may have restarted, and so lost its attachments. */
   onConnected(listener: () => void): void {
     this.#listeners.push(listener);
+  }
+
+  /** Runs `prepare` on each remote host that connects, before it is admitted. Returns a function that ends that. */
+  prepareWith(prepare: Prepare): () => void {
+    this.#prepare = prepare;
+    return () => {
+      if (this.#prepare === prepare) this.#prepare = undefined;
+    };
   }
 
   /** Requests a connection, unless one was requested before. */
@@ -131,11 +145,15 @@ export class VolumeClient {
   async #identify(link: VolumeLink): Promise<void> {
     const remote = this.#remote;
     const { id } = await link.call('identify', {}, remote ? PING_DEADLINE_MS : DEADLINE_MS);
-    await remote?.admit(id).catch((error: unknown) => {
+    if (remote === undefined) return;
+    try {
+      await this.#prepare?.(id, { call: (name, request) => link.call(name, request) });
+      await remote.admit(id);
+    } catch (error) {
       if (this.problem !== messageOf(error)) remote.onRefused(messageOf(error));
       this.problem = messageOf(error);
       throw error;
-    });
+    }
   }
 
   #adopt(link: VolumeLink): void {
@@ -143,7 +161,7 @@ export class VolumeClient {
     if (link.closed) return;
     this.#link = link;
     this.problem = undefined;
-    if (this.#remote !== undefined) ping(link);
+    if (this.#remote !== undefined) ping(link, this.#remote);
     for (const notify of [...this.#waiting, ...this.#listeners]) notify();
   }
 
@@ -162,12 +180,19 @@ export class VolumeClient {
   }
 }
 
-/** Closes the link as soon as a ping is not answered. */
-function ping(link: VolumeLink): void {
-  const ask = () =>
-    link.call('identify', {}, PING_DEADLINE_MS).then(
-      () => ping(link),
+/** Closes the link as soon as a ping is not answered, or the operator has given the host up through another node. */
+function ping(link: VolumeLink, remote: RemoteVolumes): void {
+  const ask = async (): Promise<void> => {
+    const { id } = await link.call('identify', {}, PING_DEADLINE_MS);
+    // An outage of the database is no reason to leave the host.
+    await remote.admit(id).catch((error: unknown) => {
+      if (error instanceof VolumeError) throw error;
+    });
+  };
+  const askAndRepeat = () =>
+    ask().then(
+      () => ping(link, remote),
       () => link.close(),
     );
-  setTimeout(ask, PING_MS).unref();
+  setTimeout(askAndRepeat, PING_MS).unref();
 }

@@ -2,7 +2,16 @@
 
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
@@ -154,6 +163,41 @@ test('after the loss of database and host, a restore has the same bytes, and fai
   assert.ok(!existsSync(path('new-host', 'volume-host-owner')), 'a drill has connected to the host');
   await operator('PromoteServer', { UpToDate: true });
   assert.equal(await stateOf(uncaptured), 'error');
+  using client = await NbdClient.open(await attach(volume), volume);
+  assert.deepEqual(await client.read(0, SECOND.length), SECOND);
+});
+
+test('a host that is given up ends all waiting, is refused with its files, and is replaced from the backup', async () => {
+  const giveUp = (...flags: string[]) =>
+    lockholm(['volume', 'give-up-host', '--data', server.data, ...flags]);
+  assert.match((await giveUp('--yes')).stderr, /answers, so it is not lost/);
+  const unsaved = await newVolume();
+  await host.stop('SIGKILL');
+  const unconfirmed = await giveUp();
+  assert.match(unconfirmed.stdout, new RegExp(`${unsaved} .* LOST`));
+  assert.match(unconfirmed.stderr, /Writes since the last capture.*add --yes/s);
+  assert.equal(await stateOf(volume), 'in-use');
+  assert.equal((await giveUp('--yes')).code, 0);
+  await until(async () => (await stateOf(volume)) === 'available');
+
+  const images = () => readdirSync(path('new-host', 'volumes'), { recursive: true }).sort();
+  const before = images();
+  host = await startHost('new-host', host.address);
+  await until(async () =>
+    JSON.stringify((await operator<Status>('GetStatus')).Problems).includes('was given up'),
+  );
+  await host.stop('SIGTERM');
+  assert.deepEqual(images(), before);
+
+  renameSync(path('new-host'), path('given-up'));
+  mkdirSync(path('new-host'), { mode: 0o700 });
+  for (const name of ['VERSION', 'volume-host-key'])
+    copyFileSync(path('given-up', name), path('new-host', name));
+  host = await startHost('new-host', host.address);
+  await until(async () => (await stateOf(unsaved)) === 'error');
+  await until(
+    async () => !JSON.stringify((await operator<Status>('GetStatus')).Problems).includes('VolumesFailing'),
+  );
   using client = await NbdClient.open(await attach(volume), volume);
   assert.deepEqual(await client.read(0, SECOND.length), SECOND);
 });

@@ -75,7 +75,7 @@ after(async () => {
 test('bad input gives one sentence, and changes nothing', async () => {
   for (const name of ['stranger', 'incomplete', 'garbled']) cpSync(at('safe'), at(name), { recursive: true });
   rmSync(at('stranger/seal'));
-  await createSealFile(at('stranger/seal'));
+  createSealFile(at('stranger/seal'));
   rmSync(at('incomplete/backup-ca'));
   writeFileSync(at('garbled/seal'), 'not a seal');
   cpSync(at('backup'), at('damaged'), { recursive: true });
@@ -102,14 +102,18 @@ test('an interrupted restore and an interrupted promotion both complete when the
   // A killed run leaves this folder, and the file makes the step before the last fail.
   mkdirSync(at('server/.data.restoring'), { recursive: true });
   writeFileSync(at('home'), '');
-  assert.match(await run('init --folder server --restore safe', 1), /Restored the state.*repeat the command/s);
+  assert.match(
+    await run('init --folder server --restore safe', 1),
+    /Restored the state.*repeat the command/s,
+  );
   assert.equal(existsSync(at('server/lockholm.service')), false);
   rmSync(at('home'));
   const printed = await run('init --folder server --restore safe');
   assert.ok(existsSync(at('roots.pem')));
   await start();
 
-  const [, promote = '', request = ''] = /lockholm (backup promote .* --request (\S+) --by ana) /.exec(printed) ?? [];
+  const [, promote = '', request = ''] =
+    /lockholm (backup promote .* --request (\S+) --by ana) /.exec(printed) ?? [];
   await run(`${promote} --reason restore`);
   sign(request, 'ana', 'ben');
   // The repository can be read, but not written.

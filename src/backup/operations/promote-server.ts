@@ -13,6 +13,7 @@ import { type Backup, POINT_IS_WAITING } from '../write/backup.ts';
 import { resumption } from './resume-account.ts';
 
 const FIRST_POINT_MS = 120_000;
+const REPAIR_MS = 3000;
 const RETRY_MS = 250;
 
 /** Makes a restored server the real one. If it is interrupted, it can be called again. */
@@ -86,12 +87,15 @@ export const promoteServer = (parts: BackupParts) =>
     },
   });
 
-/** The first point may wait for HSMs that are starting, or for a leader. That is not a failure of the repository. */
+/**
+ * The first point may wait for HSMs that are starting, or for a leader, which is not a failure of the repository. After a
+ * failure, the backup needs a moment to notice that the operator has repaired it.
+ */
 async function saveFirstPoint(backup: Backup): Promise<boolean> {
-  for (const deadline = performance.now() + FIRST_POINT_MS; ; await delay(RETRY_MS)) {
+  for (const began = performance.now(); ; await delay(RETRY_MS)) {
     if (await backup.save()) return true;
     const { problem = POINT_IS_WAITING } = backup.state;
-    if (problem !== POINT_IS_WAITING || performance.now() > deadline) return false;
+    if (performance.now() - began > (problem === POINT_IS_WAITING ? FIRST_POINT_MS : REPAIR_MS)) return false;
   }
 }
 

@@ -18,7 +18,10 @@ export function lockPartialFolder(data: string): Disposable {
     release = lockFile(path);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    throw new BackupError('target', `${data} cannot be created (${code}): its parent must exist and be writable`);
+    throw new BackupError(
+      'target',
+      `${data} cannot be created (${code}): its parent must exist and be writable`,
+    );
   }
   if (release === undefined)
     throw new BackupError('target', `another restore into ${data} is running: wait until it ends`);

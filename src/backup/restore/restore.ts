@@ -105,7 +105,8 @@ export interface Restored {
 }
 
 const MAX_NAMED = 1000;
-const UNKNOWN_LOSSES = 'the list of what the interrupted restore lacked: lockholm admin storage check names such objects';
+const UNKNOWN_LOSSES =
+  'the list of what the interrupted restore lacked: lockholm admin storage check names such objects';
 
 /** The folder gets its name only when it is complete, so if this rejects, nothing was changed. */
 export async function restoreBackup(options: RestoreOptions): Promise<Restored> {

@@ -2,11 +2,11 @@
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ignoreMissing } from '../../platform/files/missing-files.ts';
 import type { BucketSettings } from '../../platform/bucket/settings.ts';
 import type { Row } from '../../platform/database/contract.ts';
 import { openReadOnly } from '../../platform/database/sqlite/inspect.ts';
 import { storePath } from '../../platform/files/data-files.ts';
+import { ignoreMissing } from '../../platform/files/missing-files.ts';
 import {
   ContentBucket,
   checkUnused,

@@ -64,9 +64,13 @@ async function removeRows(folder: string): Promise<void> {
 }
 
 /** If a restore was killed after `moveRows` had committed, completes its folder and returns it. */
-export async function findLoadedRestore(folder: string, database: Database): Promise<PendingRestore | undefined> {
+export async function findLoadedRestore(
+  folder: string,
+  database: Database,
+): Promise<PendingRestore | undefined> {
   const pendingRestore = await readPendingRestore(folder).catch(ignoreDamage);
-  if (pendingRestore === undefined || (await lastRestore(database))?.id !== pendingRestore.id) return undefined;
+  if (pendingRestore === undefined || (await lastRestore(database))?.id !== pendingRestore.id)
+    return undefined;
   await removeRows(folder);
   return pendingRestore;
 }

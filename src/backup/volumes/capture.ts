@@ -2,7 +2,7 @@
 
 import { hash } from 'node:crypto';
 import { defineTable } from '../../platform/database/table.ts';
-import type { VolumeClient } from '../../volume-host/client.ts';
+import type { VolumeCalls, VolumeClient } from '../../volume-host/client.ts';
 import type { VolumeError } from '../../volume-host/errors.ts';
 import { BLOCK_SIZE, CAPTURES_FOLDER } from '../../volume-host/layout.ts';
 import { ignoreDamage } from '../errors.ts';
@@ -124,7 +124,7 @@ export class Manifest {
     return hash('sha256', bytes, 'hex') === sha256 ? new Manifest(bytes) : undefined;
   }
 
-  async writeToHost(host: VolumeClient, id: string): Promise<void> {
+  async writeToHost(host: VolumeCalls, id: string): Promise<void> {
     for (let at = 0; at === 0 || at < this.bytes.length; at += BLOCK_SIZE)
       await host.call('writeManifest', { id, at, data: this.bytes.subarray(at, at + BLOCK_SIZE) });
   }

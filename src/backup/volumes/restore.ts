@@ -13,7 +13,7 @@ import {
   scheduleFor,
   settleRestoredDisks,
 } from '../../services/ec2/index.ts';
-import type { VolumeClient } from '../../volume-host/client.ts';
+import type { VolumeCalls, VolumeClient } from '../../volume-host/client.ts';
 import type { VolumeError } from '../../volume-host/errors.ts';
 import type { Writer } from '../../volume-host/messages.ts';
 import { ignoreDamage } from '../errors.ts';
@@ -37,6 +37,8 @@ export interface RestoredVolumes {
   readonly losses: readonly string[];
   /** The ids of the volumes, snapshots and captures that the host has. */
   readonly images: readonly string[];
+  /** The ids of the volumes among them that lack blocks. */
+  readonly incomplete: readonly string[];
 }
 
 interface Loaded extends Capture {
@@ -58,15 +60,29 @@ export async function restoreVolumes(
   isNewest: () => Promise<boolean>,
 ): Promise<RestoredVolumes> {
   using rows = openUnverifiedRows(storePath(data));
-  const disks = (await listDisks(rows)).filter(({ hasContent, isPending }) => hasContent || isPending);
-  const [volumeTimes, losses, images]: [Record<string, number>, string[], string[]] = [{}, [], []];
-  if (disks.length === 0) return { volumeTimes, losses, images };
+  if (!(await listDisks(rows)).some(mayHaveContent))
+    return { volumeTimes: {}, losses: [], images: [], incomplete: [] };
   const { openLocalVolumes } = await import('../../volume-host/local.ts');
   await using local = await openLocalVolumes(target);
+  return await fillHost(repository, rows, local.client, isNewest);
+}
+
+const mayHaveContent = ({ hasContent, isPending }: Disk): boolean => hasContent || isPending;
+
+/** Like `restoreVolumes`, for a host that runs. It MUST have none of the images that the rows name. */
+export async function fillHost(
+  repository: Repository,
+  rows: Pick<Rows, 'scan'>,
+  host: VolumeCalls,
+  isNewest: () => Promise<boolean>,
+): Promise<RestoredVolumes> {
+  const disks = (await listDisks(rows)).filter(mayHaveContent);
+  const volumeTimes: Record<string, number> = {};
+  const [losses, images, incomplete]: [string[], string[], string[]] = [[], [], []];
   // These writers are charged, but have no share that could stop the restore.
   const writers = new Map(disks.map(({ id, account }) => [id, { account }]));
   const wanted = (await listCaptures(rows)).filter(({ disk }) => writers.has(disk));
-  const loaded = await Array.fromAsync(loadCaptures(repository, local.client, wanted, writers));
+  const loaded = await Array.fromAsync(loadCaptures(repository, host, wanted, writers));
   const byDisk = Map.groupBy(loaded, ({ disk }) => disk);
   const saved = new Map(wanted.filter(isDifferential).map(({ disk, time }) => [disk, time]));
   for (const disk of disks) {
@@ -76,7 +92,7 @@ export async function restoreVolumes(
       losses.push(`the content of ${id} is not in the backup, so its state will be error`);
       continue;
     }
-    await local.client.call('clone', {
+    await host.call('clone', {
       id,
       source: best.id,
       frozen: kind === 'snapshot',
@@ -87,13 +103,14 @@ export async function restoreVolumes(
     if (kind === 'volume') volumeTimes[id] = best.time;
     if (best.time < (saved.get(id) ?? 0) && (await isNewest()))
       losses.push(`the changes of ${id} since ${isoTime(best.time)} are missing or damaged in the backup`);
-    if (best.missing > 0)
-      losses.push(`${id} lacks ${best.missing} of its blocks of 512 KiB, which now read as zeros`);
+    if (best.missing === 0) continue;
+    incomplete.push(id);
+    losses.push(`${id} lacks ${best.missing} of its blocks of 512 KiB, which now read as zeros`);
   }
   for (const { id, missing } of loaded)
-    if (missing > 0) await local.client.call('remove', { id });
+    if (missing > 0) await host.call('remove', { id });
     else images.push(id);
-  return { volumeTimes, losses, images };
+  return { volumeTimes, losses, images, incomplete };
 }
 
 export async function hasDisks(data: string): Promise<boolean> {
@@ -110,7 +127,7 @@ function bestCapture({ kind }: Disk, captures: readonly Loaded[]): Loaded | unde
 /** Writes each full capture as its difference from the one before it in its pool, so that they share blocks again. */
 async function* loadCaptures(
   repository: Repository,
-  host: VolumeClient,
+  host: VolumeCalls,
   captures: readonly Capture[],
   writers: ReadonlyMap<string, Writer>,
 ): AsyncGenerator<Loaded> {
@@ -157,7 +174,7 @@ interface ImageToLoad {
 }
 
 /** Returns the number of blocks that the repository lacks. */
-async function loadImage(repository: Repository, host: VolumeClient, image: ImageToLoad): Promise<number> {
+async function loadImage(repository: Repository, host: VolumeCalls, image: ImageToLoad): Promise<number> {
   const { capture, manifest, source, blocks, writer } = image;
   const { id, size } = capture;
   await manifest.writeToHost(host, id);
@@ -220,7 +237,8 @@ export async function settleHostedVolumes(
   ];
 }
 
-async function settle(
+/** Returns the changes that detach all volumes, fail what has no image, and forget the captures that have none. */
+export async function settle(
   rows: Rows,
   exists: (id: string) => Promise<boolean>,
   now: number,

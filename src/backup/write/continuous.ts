@@ -146,8 +146,7 @@ export class ContinuousBackup implements Backup {
   async save(): Promise<boolean> {
     const idleMs = this.#parts.source.isNode ? LEADER_WAIT_MS : STALL_MS;
     const isSaved = await this.#wait(this.#writePoint, { idleMs });
-    if (!isSaved && this.#isAvailable)
-      this.#report(POINT_IS_WAITING);
+    if (!isSaved && this.#isAvailable) this.#report(POINT_IS_WAITING);
     return isSaved;
   }
 

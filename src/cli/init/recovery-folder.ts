@@ -3,7 +3,7 @@
  * password that the settings name. `lockholm init` copies them to the recovery folder, `lockholm doctor` compares the
  * copies, and `lockholm init --restore` puts them back.
  */
-import { type Settings, namedFilesByName } from '../../settings/settings.ts';
+import { namedFilesByName, type Settings } from '../../settings/settings.ts';
 import { settingRows } from '../../settings/table.ts';
 import { DEFAULT_FILE } from '../settings-file.ts';
 

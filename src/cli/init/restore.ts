@@ -55,7 +55,11 @@ export interface RestoreOptions {
 }
 
 /** Rejects with an error for the operator. If that is about the input, nothing was changed. */
-export async function restoreServer(recovery: string, given: Answers, options: RestoreOptions): Promise<void> {
+export async function restoreServer(
+  recovery: string,
+  given: Answers,
+  options: RestoreOptions,
+): Promise<void> {
   const plan = await planRestore(recovery, given);
   const { source, settings } = plan;
   const place = settings.store ?? settings.data;
@@ -100,7 +104,9 @@ async function restoreData({ readable, backup }: RestorePlan, { at, findShares }
       database: postgres?.database,
       needsNewest: at === undefined,
       // A point in a bucket could not have been read with another seal.
-      ...(!client && { checkSeal: async (point) => void (await requireSealOpens(readable, point, findShares)) }),
+      ...(!client && {
+        checkSeal: async (point) => void (await requireSealOpens(readable, point, findShares)),
+      }),
       progress: (bytes) => line.show(`${readableSize(bytes)} read`),
     }),
   ).finally(() => line.end());

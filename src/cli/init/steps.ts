@@ -118,7 +118,11 @@ const readServiceFile = (path: string): Promise<string> =>
   readFile(path, { encoding: 'utf8', flag: NO_LINK });
 
 /** Sets the mode and, if one is given, the owner. It follows no link. */
-export async function makePrivate(path: string, mode: number, user?: { uid: number; gid: number }): Promise<void> {
+export async function makePrivate(
+  path: string,
+  mode: number,
+  user?: { uid: number; gid: number },
+): Promise<void> {
   await using file = await open(path, NO_LINK);
   if (user !== undefined) await file.chown(user.uid, user.gid);
   await file.chmod(mode);

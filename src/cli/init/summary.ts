@@ -13,7 +13,11 @@ import type { Plan } from './plan.ts';
 import { recoveryFiles } from './recovery-folder.ts';
 
 /** Warns of places that are on one disk, but should be apart. */
-export function showSharedDisks({ settings, backup, recovery }: Pick<Plan, 'settings' | 'backup' | 'recovery'>): void {
+export function showSharedDisks({
+  settings,
+  backup,
+  recovery,
+}: Pick<Plan, 'settings' | 'backup' | 'recovery'>): void {
   const { seal, data, store } = settings;
   const shared = [
     findDataBeside(seal, settings) !== undefined && '--seal',
@@ -39,7 +43,9 @@ export function selectCommands(layout: Layout): readonly string[] {
   const found = findSettingsFile(undefined) ?? findInstalledFile();
   const isFound =
     found !== undefined && existsSync(found) && realpathSync(found) === realpathSync(layout.settings);
-  return isFound ? [] : [`export LOCKHOLM_CONFIG=${quoteForShell(layout.settings)}  # commands would find another server`];
+  return isFound
+    ? []
+    : [`export LOCKHOLM_CONFIG=${quoteForShell(layout.settings)}  # commands would find another server`];
 }
 
 /** Lists the commands that complete the server. */
@@ -73,7 +79,11 @@ export function showSecrets({ settings, recovery, rules }: Plan): void {
     ['seal', settings.seal, server],
     ['copy of the seal', join(recovery, 'seal'), 'a security officer, in a safe: no backup has it'],
     ['root access key', join(recovery, 'credentials'), 'the owner of the first account, off this machine'],
-    ['copies of the files below', recoveryFiles(settings).length > 0 && recovery, 'with the copy of the seal'],
+    [
+      'copies of the files below',
+      recoveryFiles(settings).length > 0 && recovery,
+      'with the copy of the seal',
+    ],
     ['key for TLS', settings.tlsKey ?? authorityKeyPath(settings.data), server],
     ['database password', settings.storePasswordFile, server],
     ['key of the objects’ bucket', settings.objectsCredentials, server],

@@ -17,6 +17,7 @@ import type { ServiceCall } from '../../platform/service/operation.ts';
 import type { Platform } from '../../platform/service/platform.ts';
 import { VolumeError } from '../../volume-host/errors.ts';
 import { type Named, scheduleFor, sourceImageOf } from './cleanup.ts';
+import { findHost, isGivenUp } from './host-record.ts';
 import { identityOf, presharedKeyOf, validKeys } from './key-holders.ts';
 import { openKey, retireGrants } from './keys.ts';
 import { arnOf, findVolume } from './resources.ts';
@@ -199,7 +200,8 @@ export class Attachments {
       const { attachment, ...detached } = found.value;
       const { id, size, modification } = detached;
       if (attachment?.state === 'detaching') {
-        await volumeHost.call('detach', { attachment: attachment.id });
+        // A host that was given up cannot confirm this, and its replacement never had the attachment.
+        if (!isGivenUp(await findHost(rows))) await volumeHost.call('detach', { attachment: attachment.id });
         await retireGrants(this.#platform, attachment.grants);
         const device = await rows.get(deviceTable, deviceRowId(name, attachment));
         const slot = await rows.get(slotTable, attachment.slot);

@@ -90,7 +90,7 @@ export function settleRestoredDisk(
       ...image,
       ...(isLost && {
         state: 'error',
-        stateMessage: 'The server was restored from a backup that lacks this content.',
+        stateMessage: 'This content was lost with a machine, and is not in the backup.',
       }),
       ...(attachment && { attachment: { ...attachment, state: 'detaching' } }),
     }),

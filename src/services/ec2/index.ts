@@ -75,7 +75,16 @@ export { claimToken } from './client-token.ts';
 export { getVolumeConnection, revokeVolumeConnection } from './connection.ts';
 export { type Disk, findDisk, listDisks, settleRestoredDisks } from './disks.ts';
 export type { Ec2 } from './ec2.ts';
-export { admitHost, hasVolumeHost, replaceHost, volumeMachines } from './host-record.ts';
+export {
+  admitHost,
+  findHost,
+  giveUpHost,
+  hasVolumeHost,
+  isGivenUp,
+  mayReplaceHost,
+  replaceHost,
+  volumeMachines,
+} from './host-record.ts';
 export { holdersOf } from './key-holders.ts';
 export { chooseKey, contextOf, resolveKey } from './keys.ts';
 export { newImage } from './new-image.ts';

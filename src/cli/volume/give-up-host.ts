@@ -1,0 +1,46 @@
+import type { Command } from 'commander';
+import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
+import { Failure } from '../failure.ts';
+import { ask } from '../hsm/prompt.ts';
+import { callOperator } from '../operator-client.ts';
+import { print, printJson, printTable } from '../output.ts';
+import { addServerOptions } from '../program.ts';
+
+interface Options extends RequestOptions {
+  readonly data: string;
+  readonly json?: boolean;
+  readonly yes?: boolean;
+}
+
+export const HOST_GIVEN_UP =
+  'The volume host is given up. The next one that the nodes reach is filled from the backup, and tenants can then attach\n' +
+  'their volumes again. Until then, lockholm status shows the problem VolumesFailing.';
+
+export function registerGiveUpHost(volume: Command): void {
+  const command = volume
+    .command('give-up-host')
+    .description('declare the volume host lost, so that a new one is filled from the backup')
+    .option('--yes', 'do not ask');
+  addServerOptions(withRequestOptions(command)).action(async ({ data, json, yes, ...options }: Options) => {
+    const described = await callOperator(data, 'DescribeVolumeHost', {});
+    const { GivenUp, Effects, Disks } = described;
+    if (!GivenUp) {
+      if (!json && options.request !== '-' && Disks.length > 0)
+        printTable(
+          ['VOLUME OR SNAPSHOT', 'ACCOUNT', 'GOES BACK TO'],
+          Disks.map(({ Id, AccountId, SavedTime }) => [Id, AccountId, SavedTime ?? 'LOST: in no backup']),
+        );
+      if (await writeRequest(data, 'GiveUpVolumeHost', {}, options)) return;
+      if (!yes) await confirm(Effects);
+      await callOperator(data, 'GiveUpVolumeHost', {});
+    }
+    if (json) printJson({ ...described, GivenUp: true });
+    else print(HOST_GIVEN_UP);
+  });
+}
+
+async function confirm(effects: readonly string[]): Promise<void> {
+  const list = `This will:\n${effects.map((effect) => `  - ${effect}\n`).join('')}`;
+  const answer = await ask(`${list}Give the host up? (yes or no) `, `${list}To do that, add --yes.`);
+  if (answer.trim() !== 'yes') throw new Failure('Nothing was changed.');
+}
