@@ -176,7 +176,7 @@ test('a host that is given up ends all waiting, is refused with its files, and i
   const unconfirmed = await giveUp();
   assert.match(unconfirmed.stdout, new RegExp(`${unsaved} .* LOST`));
   assert.match(unconfirmed.stderr, /Writes since the last capture.*add --yes/s);
-  assert.equal(await stateOf(volume), 'in-use');
+  assert.equal(await stateOf(volume), 'attached');
   assert.equal((await giveUp('--yes')).code, 0);
   await until(async () => (await stateOf(volume)) === 'available');
 
