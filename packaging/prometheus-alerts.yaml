@@ -195,7 +195,8 @@ groups:
         annotations:
           summary: The volume host does not answer, or cannot read or write volumes.
           description: "`lockholm status` shows the cause. If the disk is full, enlarge it or have tenants delete snapshots;
-            writes then resume. After an I/O error, repair the disk and restart the server."
+            writes then resume. After an I/O error, repair the disk and restart the server. If a separate host is lost
+            for good, run `lockholm volume give-up-host`."
       - alert: LockholmVolumeNotServed
         expr: lockholm_problem{kind="VolumeNotServed"} == 1
         for: 5m
