@@ -111,7 +111,7 @@ function ownHsmSteps(audience: Audience): readonly string[] {
     ...(audience.needsOperator ? ADMIT_TENANT : admitOwnMachine(audience)),
     'On that machine, keep this running: lockholm hsm host --profile PROFILE --provider nobody --data hsms',
     'On that machine: lockholm key-store create NEW_STORE --profile PROFILE',
-    'Move the folder lockholm-secrets off that machine, and record that with the command that was printed.',
+    'Move the folder lockholm-secrets off that machine, keep two copies, and record that with the command that was printed.',
     'lockholm key create NEW_KEY --key-store NEW_STORE',
   ];
 }

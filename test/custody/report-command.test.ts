@@ -87,7 +87,7 @@ test('the text report of one subject fits one screen of 80 columns', async () =>
       /^ {2}The provider +Yes, for ever +can take the key, unseen$/m,
       /^ {2}A government in the EU /m,
       /^ {2}Strangers +No /m,
-      /^Nobody declared .*^To declare it: lockholm custody declare --law operator=LAW --provider NAME$/ms,
+      /^Nobody declared .*^To declare it: lockholm custody declare --law LAW --provider NAME$/ms,
     ])
       assert.match(shown, wanted);
   // The letters of the JSON are in no text for people.
@@ -106,7 +106,7 @@ test('on request the report shows the details behind its verdicts', async () => 
     /arn:aws:iam::000000000000:root: 1 data keys in clear, 0 plaintexts/,
     /law\(staff, EU\), by <b>A<\/b>, 2026-11-24/,
     /^To get a more exact answer, declare$/m,
-    /who rents the machine out: .*\. Assumed: .*\.\s+- \{fact: provider, party: NAME, host: /,
+    /who rents the machine out: .*\. Assumed: .*\.\s+lockholm custody declare --machine \S+ --provider NAME/,
     /Valid at 20.* audit log: \d+ entries, head/,
   ])
     assert.match(stdout, wanted);

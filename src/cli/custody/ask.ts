@@ -66,10 +66,10 @@ function linesOf(found: AskCustodyResponse, options: AskOptions): readonly strin
 
 /** The level comes first. An answer about a change that has not been made has a next step only with `--steps`. */
 function paragraphsOf(found: AskCustodyResponse, { steps, whatIf }: AskOptions): readonly string[] {
-  const { Answer, Because, Noticed, Supposed } = found;
+  const { Answer, Because, Noticed, Supposed, Caveats } = found;
   const supposed = Supposed.length > 0 ? [`What if: ${Supposed.join(' ')}`] : [];
   const next = whatIf && !steps ? [] : nextParagraphs(found, steps ? '' : 'For the commands, add --steps.');
-  return [`${Answer}. ${Because} ${Noticed}`.trim(), ...supposed, ...next];
+  return [`${Answer}. ${Because} ${Noticed}`.trim(), ...supposed, ...Caveats, ...next];
 }
 
 /** Returns what the answer assumes about the set-up, and its next step. `hint` follows a step that has commands. */

@@ -4,7 +4,7 @@ import { printable } from '../../core/printable.ts';
 import type { ReportCustodyResponse } from '../../core/shapes/lockholm.ts';
 import { breachesOf, type Condition, ConditionError, parseCondition } from '../../custody/fail-if.ts';
 import { type PageExtras, reportPage } from '../../custody/html/page.ts';
-import { summaryWords, withDistinctAliases, worstParty } from '../../custody/report/overview.ts';
+import { assumptionNotes, summaryWords, withDistinctAliases, worstParty } from '../../custody/report/overview.ts';
 import { type PackedReport, packReport, unpackReport } from '../../custody/report/packed.ts';
 import type { Report } from '../../custody/report/report.ts';
 import { mergePages, signedReportFile } from '../../custody/report/signed.ts';
@@ -70,6 +70,9 @@ export async function printSummary(options: CustodyOptions, subject: string, tar
   if (found === undefined) throw new Failure(omitted[0]?.reason ?? `${subject} is not in the report.`);
   const name = found.aliases[0] ?? found.name;
   print(printable(`${summaryWords(found)} More: ${commandLine(target, 'custody', 'report', name)}`));
+  // The line leaves out who gets a "No", so only an answer of "Only through" needs the caveats.
+  if (found.answers.some(({ isMain, level }) => isMain && level === 'only-through'))
+    for (const caveat of assumptionNotes([found])) print(printable(caveat));
 }
 
 function parseFailIf(text: string): Condition {

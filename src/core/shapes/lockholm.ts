@@ -124,6 +124,7 @@ export interface AskCustodyResponse {
   readonly Proof: readonly Step[];
   readonly Notes: readonly string[];
   readonly Warnings: readonly string[];
+  readonly Caveats: readonly string[];
   readonly Supposed: readonly string[];
   readonly Diagrams?: readonly Diagram[] | undefined;
 }
@@ -207,6 +208,12 @@ export type GetCustodianRulesRequest = Readonly<Record<string, never>>;
 export interface CreateSignInLinkResponse {
   readonly Url: string;
   readonly Expiration: number;
+}
+
+export interface DeclareHsmMachineRequest {
+  readonly MachineId: string;
+  readonly Provider: string;
+  readonly Laws?: readonly string[] | undefined;
 }
 
 export interface DescribeCustodyRequest {
@@ -379,6 +386,7 @@ export interface ListCustodyFindingsResponse {
   readonly Findings: readonly Finding[];
   readonly Omitted: readonly OmittedSubject[];
   readonly Warnings: readonly string[];
+  readonly Caveats: readonly string[];
   readonly Next?: string | undefined;
 }
 
@@ -428,6 +436,7 @@ export interface HsmMachine {
   readonly OnServer: boolean;
   readonly Connected: boolean;
   readonly Problem?: string | undefined;
+  readonly Provider?: string | undefined;
 }
 
 export interface ListHsmMachinesResponse {
@@ -740,6 +749,7 @@ const askCustodyResponse: StructureShape = {
     Proof: steps,
     Notes: texts,
     Warnings: texts,
+    Caveats: texts,
     Supposed: texts,
     Diagrams: diagrams,
   },
@@ -756,6 +766,7 @@ const askCustodyResponse: StructureShape = {
     'Steps',
     'Proof',
     'Notes',
+    'Caveats',
     'Warnings',
     'Supposed',
   ],
@@ -881,6 +892,16 @@ const createSignInLinkResponse: StructureShape = {
   required: ['Url', 'Expiration'],
 };
 
+const lawName: Shape = { type: 'string', min: 1, max: 64 };
+
+const lawNames: Shape = { type: 'list', member: lawName, max: 8 };
+
+const declareHsmMachineRequest: StructureShape = {
+  type: 'structure',
+  members: { MachineId: machineId, Provider: hostName, Laws: lawNames },
+  required: ['MachineId', 'Provider'],
+};
+
 const describeCustodyRequest: StructureShape = {
   type: 'structure',
   members: { Subject: name, WhatIf: whatIfs, Stopped: flag },
@@ -962,10 +983,6 @@ const explainCustodyResponse: StructureShape = {
   },
   required: ['Subject', 'Stopped', 'Cell', 'Answer', 'InFull', 'Paths'],
 };
-
-const lawName: Shape = { type: 'string', min: 1, max: 64 };
-
-const lawNames: Shape = { type: 'list', member: lawName, max: 8 };
 
 const accountLaws: StructureShape = { type: 'structure', members: { Laws: lawNames }, required: ['Laws'] };
 
@@ -1102,9 +1119,10 @@ const listCustodyFindingsResponse: StructureShape = {
     Findings: findings,
     Omitted: omittedSubjects,
     Warnings: texts,
+    Caveats: texts,
     Next: text,
   },
-  required: ['Subjects', 'Findings', 'Omitted', 'Warnings'],
+  required: ['Subjects', 'Findings', 'Omitted', 'Caveats', 'Warnings'],
 };
 
 const eventLimit: Shape = { type: 'integer', min: 1, max: 1000 };
@@ -1179,6 +1197,7 @@ const hsmMachine: StructureShape = {
     OnServer: flag,
     Connected: flag,
     Problem: text,
+    Provider: hostName,
   },
   required: ['MachineId', 'Address', 'Port', 'Zones', 'AddedBy', 'Added', 'OnServer', 'Connected'],
 };
@@ -1401,6 +1420,7 @@ export const operations = {
     getCustodianRulesRequest,
     createSignInLinkResponse,
   ),
+  DeclareHsmMachine: op<DeclareHsmMachineRequest, void>('DeclareHsmMachine', declareHsmMachineRequest, null),
   DescribeCustody: op<DescribeCustodyRequest, DescribeCustodyResponse>(
     'DescribeCustody',
     describeCustodyRequest,
