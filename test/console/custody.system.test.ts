@@ -261,11 +261,11 @@ test('an earlier answer is not shown when the question now fails', async (t) => 
 
 test('a tenant records its own law', async (t) => {
   const page = await open(t, '/');
-  await page.getByRole('button', { name: 'Our law' }).click();
+  await page.getByRole('button', { name: 'Which law are you under?' }).click();
   await page.keyboard.type('France');
   await page.getByRole('option', { name: 'French law' }).click();
-  await page.getByRole('button', { name: 'Record our law' }).click();
-  await page.getByText('What if: nothing has been changed').waitFor({ state: 'detached' });
+  await page.getByRole('button', { name: 'Keep only our law' }).click();
+  await page.getByText('These answers are not kept yet').waitFor({ state: 'detached' });
   await page.getByRole('columnheader', { name: 'French government' }).waitFor();
   assert.deepEqual(await json('lockholm', 'Lockholm.GetAccountLaw'), { Laws: ['FR'] });
 });

@@ -253,10 +253,12 @@ test('an answer has the level, the path, who would notice, and one next step', a
   assert.deepEqual(lines, [
     'Yes, for ever. The hosting company can copy the key from this server’s memory. You would not notice.',
     '',
-    'Next: encrypt the data again under a key in HSMs on your own machine. The answer then becomes "Yes, for now".',
+    'This assumes that a provider runs the server. If you run it, say so with lockholm custody declare.',
+    '',
+    'Otherwise: run Lockholm on your own machine, and move the data there. The answer then becomes "No". For the commands, add --steps.',
   ]);
   const full = (await ask('our hosting company', arn, '--steps', '--why')).lines.join('\n');
-  assert.match(full, /\d\. lockholm key-store create .*They can control the machine.*what is possible/s);
+  assert.match(full, /\d\. On your own machine, .*They can control the machine.*what is possible/s);
   for (const [who, start] of [
     [
       'a thief',

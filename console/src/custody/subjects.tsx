@@ -31,7 +31,7 @@ export function useAccount(pages: List<ListCustodyFindingsResponse>) {
       parties: [...readers.values()].sort((a, b) => rank(a) - rank(b)),
       labels: new Map(subjects.map(({ Name, Label }) => [Name, Label])),
       findings: mergeFindings(pages.items),
-      warnings: pages.items.flatMap(({ Warnings }) => Warnings),
+      warnings: pages.items.flatMap(({ Warnings, Caveats }) => [...Warnings, ...Caveats]),
       omitted: pages.items.flatMap(({ Omitted }) => Omitted.map(({ Name, Reason }) => `${Name}: ${Reason}`)),
     };
   }, [pages.items]);

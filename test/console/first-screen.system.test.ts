@@ -1,0 +1,49 @@
+/** A new user on a laptop answers the first screen's questions, and keeps the answers. */
+import assert from 'node:assert/strict';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { temporaryFolder } from '../operator/node.ts';
+import { checkPage, startConsole } from '../support/console.ts';
+import { lockholmFunction, runShell } from '../support/documents.ts';
+import { programEnvironment } from '../support/environment.ts';
+import { requirePrograms } from '../support/programs.ts';
+
+await requirePrograms('chromium', 'bash');
+const folder = await temporaryFolder();
+const config = join(folder.path, 'lockholm.yaml');
+await writeFile(config, '{}');
+const { server, open, json } = await startConsole({ args: ['--config', config] });
+after(() => folder.remove());
+
+const declared = async () => (await json<{ SetUp: object }>('lockholm', 'Lockholm.CompareEncryption')).SetUp;
+
+test('the first screen asks, and only the command on the server keeps the answers', async (t) => {
+  const page = await open(t, '/');
+  async function choose(question: string, option: string): Promise<void> {
+    await page.getByRole('button', { name: question }).click();
+    if (option.endsWith(' law')) await page.keyboard.type(option);
+    await page.getByRole('option', { name: option }).first().click();
+  }
+  await page.getByText('Who runs this server is not declared yet').waitFor();
+  await page.getByText('Answer the questions at the top').waitFor();
+  assert.doesNotMatch(await page.locator('.first-screen').innerText(), /A provider runs this|Run Lockholm on/);
+  await checkPage(page, 'home-undeclared');
+
+  const before = await declared();
+  await choose('Who runs this server?', 'We do');
+  await choose('On whose machine?', 'Our own');
+  await choose('Which law are you under?', 'German law');
+  await page.getByText('Use a key in HSMs on a second machine').waitFor();
+  assert.deepEqual(await declared(), before);
+
+  const shown = await page.locator('.code-block').innerText();
+  assert.match(shown, /lockholm custody declare --self-hosted yes --law DE --provider nobody$/);
+  const env = { ...programEnvironment, LOCKHOLM_DATA: server.data };
+  const { code, stderr } = await runShell(`${lockholmFunction}\n${shown}`, { cwd: folder.path, env });
+  assert.equal(code, 0, stderr);
+  await page.getByRole('button', { name: 'I have run it' }).click();
+  await page.getByText('These answers are not kept yet').waitFor({ state: 'detached' });
+  await page.getByText('No provider or government can read your data without you').waitFor();
+  await page.getByRole('button', { name: /Who runs this server\?.*We do/ }).waitFor();
+});
