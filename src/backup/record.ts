@@ -50,6 +50,17 @@ export interface BackupFacts {
   readonly domainKeys: readonly number[];
   /** The HSM clusters that it has images of, by id, and whether the seal opens any of them. */
   readonly hsmImages?: Readonly<Record<string, boolean>>;
+  /** The same for clusters on other machines, by `<cluster id> <machine id> <target>`. */
+  readonly remoteImages?: Readonly<Record<string, RemoteImages>>;
+}
+
+/** The images that one machine has made of a cluster for one target. */
+export interface RemoteImages extends Omit<NonNullable<ClusterImage['remote']>, 'recipient'> {
+  readonly clusterId: string;
+  /** When the oldest that is left was made, in milliseconds since the epoch. */
+  readonly since: number;
+  /** Whether the seal of that machine opens any of them. */
+  readonly hostOpens: boolean;
 }
 
 export interface Deletion {
@@ -85,9 +96,19 @@ export function withPoint(
   point: { readonly domainKeys: readonly number[]; readonly clusters: readonly ClusterImage[] },
 ): BackupRecord {
   const hsmImages = { ...record.holds?.hsmImages };
-  for (const { clusterId, content } of point.clusters) hsmImages[clusterId] ||= content.hostOpens;
+  const remoteImages = { ...record.holds?.remoteImages };
+  for (const { clusterId, created, content, remote } of point.clusters) {
+    if (remote === undefined) hsmImages[clusterId] ||= content.hostOpens;
+    else {
+      const { machine, target } = remote;
+      const name = `${clusterId} ${machine} ${target}`;
+      const { since = created, hostOpens = false } = remoteImages[name] ?? {};
+      remoteImages[name] = { clusterId, machine, target, since, hostOpens: hostOpens || content.hostOpens };
+    }
+  }
+  const remote = Object.keys(remoteImages).length > 0 && { remoteImages };
   const domainKeys = [...new Set([...(record.holds?.domainKeys ?? []), ...point.domainKeys])];
-  return { ...record, holds: { domainKeys, hsmImages } };
+  return { ...record, holds: { domainKeys, hsmImages, ...remote } };
 }
 
 /** Returns the record of a repository that was pruned up to a snapshot. */
@@ -99,7 +120,13 @@ export function withoutPointsBefore(record: BackupRecord, kept: Point): BackupRe
     kept.staleClusters.some(({ clusterId }) => clusterId === image.clusterId),
   );
   const created = Math.min(kept.time, ...stale.map((image) => image.created));
-  return { ...record, created, firstPoint: kept.number, holds: { ...record.holds, domainKeys } };
+  // The image of a machine that does not answer is old too, which must not count against the keys of other clusters.
+  const remote = Object.entries(record.holds?.remoteImages ?? {}).map(([name, images]) => {
+    const since = kept.clusters.find(({ clusterId }) => clusterId === images.clusterId)?.created ?? kept.time;
+    return [name, { ...images, since: Math.max(images.since, since) }] as const;
+  });
+  const remoteImages = remote.length > 0 && { remoteImages: Object.fromEntries(remote) };
+  return { ...record, created, firstPoint: kept.number, holds: { ...record.holds, domainKeys, ...remoteImages } };
 }
 
 /** Creates or changes a record, unless it would stay the same. */

@@ -26,6 +26,7 @@ import type { Settings } from '../settings/settings.ts';
 import type { StartContext } from '../settings/start-context.ts';
 import type { VolumeClient } from '../volume-host/client.ts';
 import { BackupError, isUnprovenSuccessor, OutdatedError, ReplacedError } from './errors.ts';
+import { imageRepository } from './image-repository.ts';
 import type { NodeCommits } from './nodes/node-commits.ts';
 import { PROGRESS_ROW, progressTable } from './nodes/records.ts';
 import { SharedBackup } from './nodes/shared-backup.ts';
@@ -118,6 +119,7 @@ export async function bindBackup(front: BackupStart) {
     clusters: {
       take: (known, renew, save) =>
         clusters.take(known, renew, save, handOver.isPaused || tracker?.hasUnsavedHsmKeys),
+      takeRemote: (known, save) => clusters.takeRemote(known, save),
     },
     captures: new Captures({ data, rows, clock, log, host: volumeHost, signal: stopping.signal, mayRemove }),
     tiles: front.tree.tiles,
@@ -176,6 +178,7 @@ export async function bindBackup(front: BackupStart) {
     return shared;
   }
   const continuous = path === null ? undefined : await track(path);
+  if (continuous) clusters.useRepository(imageRepository(continuous, () => live.current.backupOutage === 'refuse'));
   retention.backupNeeds = () => (continuous ? (continuous.state.newest?.segment ?? 0) : Infinity);
   closing.defer(() => continuous?.stop());
   closing.defer(() => stopping.abort(new Error('the server stopped')));

@@ -13,12 +13,15 @@ export const clustersText = ({ HsmClusters: clusters }: HsmStatus): readonly str
     ...(cluster.CertificateExpires === undefined
       ? []
       : [`  certificate until ${cluster.CertificateExpires}`]),
-    ...cluster.UnerasedHsms.map(
-      (id) => `  ${id}: deleted, but NOT ERASED. Its machine has the keys until it connects again.`,
+    ...cluster.UnerasedHsms.map((id) =>
+      cluster.GivenUpHsms.includes(id)
+        ? `  ${id}: given up. Its machine may still have the keys.`
+        : `  ${id}: deleted, but NOT ERASED. Its machine has the keys until it connects again.`,
     ),
     ...(cluster.Device === undefined
       ? []
       : [`  keys in the device ${cluster.Device}, and in no backup of Lockholm`]),
+    ...(cluster.NotSent === undefined ? [] : [`  NOT BACKED UP off its machine. ${cluster.NotSent}`]),
     ...backupText(cluster).map((line) => `  ${line}`),
   ]);
 
@@ -47,6 +50,8 @@ export const keyStoresText = ({ KeyStores: stores }: HsmStatus): readonly string
     ...(store.Command === undefined ? [] : [`  ${store.Command}`]),
   ]);
 
+const NO_NEW_KEYS = 'It CANNOT TAKE NEW KEYS, which needs two active HSMs in different zones.';
+
 const storeText = (store: ShownKeyStore): string =>
   `${store.CustomKeyStoreId} (${store.CustomKeyStoreName}) of ${store.AccountId}, ${store.Region}: ` +
-  [store.ConnectionState, ...(store.Problem === undefined ? [] : [store.Problem])].join('. ');
+  [store.ConnectionState, ...(store.Problem === undefined ? [] : [store.Problem]), ...(store.Usable && store.RefusesNewKeys ? [NO_NEW_KEYS] : [])].join('. ');

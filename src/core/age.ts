@@ -8,6 +8,10 @@ async function encrypterFor(recipient: string) {
   return encrypter;
 }
 
+/** Returns the bytes as a binary age file. Rejects if the recipient is invalid. */
+export const encryptBytesToRecipient = async (recipient: string, bytes: Uint8Array): Promise<Uint8Array> =>
+  (await encrypterFor(recipient)).encrypt(bytes);
+
 /** Returns the secret as an ASCII-armored age file. Rejects if the recipient is invalid. */
 export async function encryptToRecipient(recipient: string, secret: string | Uint8Array): Promise<string> {
   const encrypted = await (await encrypterFor(recipient)).encrypt(secret);
@@ -38,6 +42,21 @@ export const createIdentity = async (): Promise<string> => (await library()).gen
 export const recipientOf = async (identity: string): Promise<string> =>
   (await library()).identityToRecipient(identity);
 
+/** Returns the private keys in a file from age-keygen. */
+export const identitiesIn = (identityFile: string): readonly string[] =>
+  identityFile.split('\n').flatMap((line) => (line.startsWith('AGE-SECRET-KEY-') ? line.trim() : []));
+
+/** Decrypts a binary age file. Returns undefined if it is damaged, or is for another key. */
+export async function decryptBytes(identity: string, file: Uint8Array): Promise<Uint8Array | undefined> {
+  const decrypter = new (await library()).Decrypter();
+  try {
+    decrypter.addIdentity(identity);
+    return await decrypter.decrypt(file);
+  } catch {
+    return undefined;
+  }
+}
+
 /** Decrypts armored text with a file from age-keygen. Returns undefined if the file has no key for it. */
 export async function decryptWithIdentities(
   identityFile: string,
@@ -46,8 +65,7 @@ export async function decryptWithIdentities(
   const { Decrypter, armor } = await library();
   try {
     const decrypter = new Decrypter();
-    for (const line of identityFile.split('\n'))
-      if (line.startsWith('AGE-SECRET-KEY-')) decrypter.addIdentity(line.trim());
+    for (const identity of identitiesIn(identityFile)) decrypter.addIdentity(identity);
     return await decrypter.decrypt(armor.decode(armored), 'text');
   } catch {
     return undefined;

@@ -95,6 +95,8 @@ const things = new Map([
   ['hsm-keys', 'the keys of'],
   ['storage-key', 'the storage key of'],
   ['unlock', 'the unlock code of'],
+  ['recovery-key', 'the recovery key and the unlock code of'],
+  ['recovery-key-file', 'the file of the recovery key on'],
   ['hsm-administrator', 'the administrator’s password of'],
   ['crypto-user', 'a user’s password of'],
   ['kmsuser', 'the password of key store'],

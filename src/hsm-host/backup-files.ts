@@ -10,9 +10,10 @@ import { syncFolder } from '../platform/files/durable-file.ts';
 import { hsmBackupsPath } from './files.ts';
 import { writeHsmFile } from './rollback-marks.ts';
 
-const PART = 256 * 1024;
+export const PART = 256 * 1024;
 
 export interface MadeBackup {
+  readonly blob: Buffer;
   readonly size: number;
   readonly sha256: Buffer;
   readonly keys: number;
@@ -31,8 +32,15 @@ export class BackupFiles {
   }
 
   /** Resolves when the backup is durable. Rejects with HsmError `full`. */
-  make(link: HostLink, backupId: string): Promise<MadeBackup> {
-    const made = (this.#making.get(link) ?? Promise.resolve()).then(() => this.#make(link, backupId));
+  async make(link: HostLink, backupId: string): Promise<MadeBackup> {
+    const made = await this.fetch(link);
+    await this.write(backupId, made.blob);
+    return made;
+  }
+
+  /** Has the HSM make a backup, and returns it without storing it. */
+  fetch(link: HostLink): Promise<MadeBackup> {
+    const made = (this.#making.get(link) ?? Promise.resolve()).then(() => this.#fetch(link));
     this.#making.set(
       link,
       made.catch(() => undefined),
@@ -40,7 +48,7 @@ export class BackupFiles {
     return made;
   }
 
-  async #make(link: HostLink, backupId: string): Promise<MadeBackup> {
+  async #fetch(link: HostLink): Promise<MadeBackup> {
     const before = await hostCanOpen(link);
     const { size, sha256, keys } = await link.call('backup', {});
     // The mode may have changed while the backup was made.
@@ -56,8 +64,12 @@ export class BackupFiles {
     const blob = Buffer.concat(parts);
     if (!createHash('sha256').update(blob).digest().equals(expected))
       throw new HsmError('internal', 'the backup does not match the hash that the HSM reported');
-    await writeHsmFile(this.#path(backupId), blob);
-    return { size, sha256: expected, keys, hostOpens };
+    return { blob, size, sha256: expected, keys, hostOpens };
+  }
+
+  /** Resolves when the file is durable. Rejects with HsmError `full`. */
+  write(backupId: string, blob: Uint8Array): Promise<void> {
+    return writeHsmFile(this.#path(backupId), blob);
   }
 
   /** Restores the backup into an HSM in state `restoring`. */
@@ -69,7 +81,7 @@ export class BackupFiles {
   }
 
   async copy(sourceId: string, backupId: string): Promise<void> {
-    await writeHsmFile(this.#path(backupId), await this.#read(sourceId));
+    await this.write(backupId, await this.#read(sourceId));
   }
 
   has(backupId: string): boolean {

@@ -5,6 +5,9 @@ import { HsmLink } from '../hsm/protocol/link.ts';
 import type { Term } from '../platform/database/leader.ts';
 import type { FieldType } from '../wire/codec.ts';
 import { routesOf } from '../wire/link.ts';
+import { type BackupTargetKind, backupTargets } from './backup-target.ts';
+import { HSM_HOST, protocolName } from './preshared-key.ts';
+import type { TLSSocket } from 'node:tls';
 import type { Commits } from './last-commit.ts';
 import { type HsmStatus, leaderMessages, type PeerRoute, toFront, toHost } from './messages.ts';
 
@@ -41,6 +44,7 @@ const DEADLINE_MS = 120_000;
 /** Another machine may lose power or hang without closing the connection, so it is pinged. */
 const PING_MS = 5_000;
 const PING_DEADLINE_MS = 15_000;
+const NO_TARGET = { kind: 'none', recipient: '' } as const;
 const MACHINE_ID = /^[0-9a-z-]{1,64}$/;
 
 /** Calls the host and caches its status reports. Once opened, it connects on demand, and reconnects after a loss. */
@@ -50,6 +54,10 @@ export class HostClient {
   problem: string | undefined;
   /** Whether the other machine was reached at an address of this machine. */
   isAtOwnAddress = false;
+  /** Where the connected host sends images. `recipient` is the public half of its recovery key, or empty. */
+  backupTarget: { readonly kind: BackupTargetKind; readonly recipient: string } = NO_TARGET;
+  /** The ids of machines that were given up. Such a host gets no request but the question for its id. */
+  givenUp: ReadonlySet<string> = new Set();
   readonly #statuses = new Map<string, HsmStatus>();
   /** A host on another machine is not trusted, so its reports about HSMs that were not placed there are ignored. */
   readonly #followed = new Set<string>();
@@ -116,7 +124,8 @@ export class HostClient {
       closed: () => this.#lost(link),
     });
     this.#link = link;
-    if (this.machine !== undefined) return void this.#identify(link);
+    const hasImages = (socket as TLSSocket).alpnProtocol === protocolName(HSM_HOST);
+    if (this.machine !== undefined) return void this.#identify(link, hasImages);
     // The host may have outlasted a front with another state. This precedes every `run`.
     this.pauseClients(this.#areClientsPaused).catch(() => undefined);
     this.#events?.attached();
@@ -189,14 +198,27 @@ export class HostClient {
   }
 
   /** Learns the id of the machine, and then repeats the question as a ping until the link is closed. */
-  async #identify(link: HsmLink<ToHost>): Promise<void> {
+  async #identify(link: HsmLink<ToHost>, hasImages: boolean): Promise<void> {
+    if (hasImages && this.#machineId === undefined) await this.#askForTarget(link);
     const reply = await link.call('identify', {}, PING_DEADLINE_MS).catch(() => undefined);
     if (this.#link !== link) return;
     if (reply === undefined || !MACHINE_ID.test(reply.machine)) return link.close();
-    setTimeout(() => void this.#identify(link), PING_MS).unref();
-    if (this.#machineId !== undefined) return;
-    this.#machineId = this.options.added?.id ?? reply.machine;
+    setTimeout(() => void this.#identify(link, hasImages), PING_MS).unref();
+    const id = this.options.added?.id ?? reply.machine;
+    const isRefused = this.givenUp.has(id);
+    if (isRefused)
+      this.problem = `The HSM machine ${this.machine} was given up, so it is refused. Start it with a new data folder.`;
+    if (isRefused && this.#machineId !== undefined) link.close();
+    if (isRefused || this.#machineId !== undefined) return;
+    this.#machineId = id;
     this.#events?.attached();
+  }
+
+  /** Without an answer the link is closed, because new keys would otherwise not wait for their backup. */
+  async #askForTarget(link: HsmLink<ToHost>): Promise<void> {
+    const reply = await link.call('backupTarget', {}, PING_DEADLINE_MS).catch(() => link.close());
+    if (reply && this.#link === link)
+      this.backupTarget = { kind: backupTargets[reply.kind] ?? 'none', recipient: reply.recipient };
   }
 
   #received(status: HsmStatus): void {
@@ -215,6 +237,7 @@ export class HostClient {
   #forgetLink(): void {
     this.#link = undefined;
     this.#machineId = undefined;
+    this.backupTarget = NO_TARGET;
     this.#claim = undefined;
     this.#statuses.clear();
   }

@@ -8,6 +8,8 @@ import { modes } from '../hsm/protocol/values.ts';
 import { type Route, routesOf } from '../wire/link.ts';
 import { errorOrigin, type Log } from '../wire/process-log.ts';
 import { BackupFiles } from './backup-files.ts';
+import type { BackupTarget } from './backup-target.ts';
+import { Images } from './images.ts';
 import { BrokerProcess } from './broker/process.ts';
 import type { Device } from './devices.ts';
 import { eraseHsmFiles, IMAGE_BACKUP_ID } from './files.ts';
@@ -22,6 +24,8 @@ export interface OwnMachine {
   /** All HSMs listen on it, each on its own port. */
   readonly address: string;
   readonly devices: readonly Device[];
+  /** Default: none. */
+  readonly backupTarget?: BackupTarget;
 }
 
 export interface HostOptions {
@@ -40,6 +44,7 @@ export class Host {
   readonly #options: HostOptions;
   readonly #marks: RollbackMarks;
   readonly #backups: BackupFiles;
+  readonly #images: Images;
   readonly #peers = new PeerSockets();
   readonly #hsms = new Map<string, HostedHsm>();
   /** The work that follows a change of an HSM's status, in one queue for each HSM. */
@@ -60,6 +65,7 @@ export class Host {
     this.#options = options;
     this.#marks = new RollbackMarks(options.data);
     this.#backups = new BackupFiles(options.data);
+    this.#images = new Images(options.machine?.backupTarget ?? { kind: 'none' }, this.#backups);
   }
 
   hsm(id: string): HostedHsm | undefined {
@@ -85,7 +91,8 @@ export class Host {
       backup: async ({ hsmId, backupId }) => {
         const hsm = this.#require(hsmId);
         const { changes } = await hsm.link().call('describe', {});
-        const made = await this.#backups.make(hsm.link(), backupId);
+        const { blob, ...made } = await this.#backups.make(hsm.link(), backupId);
+        await this.#images.copyToFolder(hsm, blob);
         // An image must not let DeleteHsm skip its last backup.
         if (backupId === IMAGE_BACKUP_ID) return made;
         await this.#marks.set(hsmId, { saved: changes });
@@ -119,6 +126,13 @@ export class Host {
         return {};
       },
       hasBackup: ({ backupId }) => ({ exists: this.#backups.has(backupId) }),
+      backupTarget: () => this.#images.describeTarget(),
+      makeImage: ({ hsmId }) => this.#images.make(this.#require(hsmId)),
+      readImage: (request) => this.#images.read(request),
+      writeBackup: async (request) => {
+        await this.#images.receive(request);
+        return {};
+      },
     });
     const link: HsmLink<typeof toFront> = new HsmLink(socket, toFront, {
       routes: routes.map((route) =>

@@ -21,6 +21,8 @@ export class HsmHosts {
   readonly local: HostClient | undefined;
   /** The port of every HSM of that host. */
   readonly localPort: number;
+  /** The ids of the machines that their owners have given up. */
+  readonly givenUp = new Set<string>();
   #all: readonly HostClient[];
   readonly #locations = new Map<string, Location>();
   #term: Term | undefined;
@@ -30,6 +32,7 @@ export class HsmHosts {
   constructor(all: readonly HostClient[], localPort = CLOUDHSM_PORT) {
     this.localPort = localPort;
     this.#all = all;
+    for (const host of all) host.givenUp = this.givenUp;
     this.local = all.find(({ machine }) => machine === undefined);
   }
 
@@ -108,6 +111,7 @@ export class HsmHosts {
   /** Returns the host at a location, if it is connected or local. If two hosts state one id, neither is trusted. */
   find({ account, machine }: Location): HostClient | undefined {
     if (machine === undefined) return this.local;
+    if (this.givenUp.has(machine)) return undefined;
     const found = this.usableBy(account).filter(({ machineId }) => machineId === machine);
     return found.length === 1 ? found[0] : undefined;
   }

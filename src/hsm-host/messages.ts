@@ -22,6 +22,7 @@ import {
   u64,
 } from '../wire/codec.ts';
 import { define, empty } from '../wire/link.ts';
+import { backupTargets } from './backup-target.ts';
 
 /**
  * The host uses ids as names of files and folders, so it verifies them: the server may be on another machine, and
@@ -42,6 +43,14 @@ const network = checked(text, 'network', isNetwork);
 /** The limit leaves room for other line breaks than those that the tenant sent. */
 const pem = (count = 1) => checked(text, 'PEM', ({ length }) => length <= count * 2 * MAX_PEM_LENGTH);
 const sha256 = checked(bytes, 'SHA-256', ({ length }) => length === 32);
+
+/** A backup has at most 64 MiB, and age adds less than a thousandth. */
+const MAX_IMAGE = 65 * 1024 * 1024;
+const imageSize = checked(u32, 'size of an image', (value) => value <= MAX_IMAGE);
+const target = struct({
+  kind: checked(u8, 'backup target', (value) => value < backupTargets.length),
+  recipient: checked(text, 'recipient', (value) => /^(?:age1[a-z0-9]{58})?$/.test(value)),
+});
 
 const hsm = { hsmId: id('hsm') } as const;
 const backup = { backupId: id('backup') } as const;
@@ -154,6 +163,22 @@ export const toHost = {
   copyBackup: define(13, struct({ ...backup, sourceId: id('backup') }), empty),
   /** Disconnects and refuses the clients of all HSMs, also of later ones, or ends that. Only a local host gets it. */
   pauseClients: define(15, struct({ isPaused: flag }), empty),
+
+  // The following messages exist from version 4 on. An earlier host closes the connection if it gets one.
+  /** `kind` indexes backupTargets. `recipient` is the public half of the recovery key, or empty. */
+  backupTarget: define(16, empty, target),
+  /**
+   * Makes an image for the host's target, and keeps it for `readImage` in place of that HSM's last one. `size` and
+   * `sha256` describe what the server gets. `not-allowed`: the host has no target.
+   */
+  makeImage: define(17, struct(hsm), struct({ size: imageSize, sha256, keys: u32, hostOpens: flag })),
+  /** Returns the next part of the image. The host forgets the image after its last part. */
+  readImage: define(18, struct({ ...hsm, offset: u32 }), struct({ part: bytes })),
+  /**
+   * Stores the file of a backup, in parts and in order. It is durable after the part that completes `size`.
+   * `not-allowed`: the host's target is not `server`.
+   */
+  writeBackup: define(19, struct({ ...backup, size: imageSize, offset: u32, part: bytes }), empty),
 } as const;
 
 /** The requests that change something. They fail with `not-allowed` unless the connection made the latest `claim`. */

@@ -19,9 +19,14 @@ export interface HostKind {
   readonly noun: string;
   /** The version of its messages. */
   readonly version: number;
+  /** An earlier version that it speaks too, with a peer that lacks `version`. */
+  readonly earlierVersion?: number;
 }
 
-export const HSM_HOST: HostKind = { command: 'hsm-host', noun: 'HSM', version: 3 };
+export const HSM_HOST: HostKind = { command: 'hsm-host', noun: 'HSM', version: 4, earlierVersion: 3 };
+
+/** Returns the ALPN name of a version of the messages. */
+export const protocolName = ({ command, version }: HostKind): string => `lockholm-${command}/${version}`;
 
 /** Derives a server's PSK identity from a name that all of its nodes share. An HSM host accepts only one identity. */
 export const serverIdentity = (name: string): string =>
@@ -44,11 +49,12 @@ export const peerKey = (hostKey: Buffer, identity: string): Buffer =>
   deriveBlocks(hostKey, 'lockholm/hsm-peer/1', createHash('sha256').update(identity).digest(), 1);
 
 /** The key's hash is SHA-256, so the suite's must be too. The ALPN name carries the version of messages.ts. */
-export const tlsOptionsFor = ({ command, version }: HostKind) =>
+export const tlsOptionsFor = (kind: HostKind) =>
   ({
     minVersion: 'TLSv1.3',
     ciphers: 'TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256',
-    ALPNProtocols: [`lockholm-${command}/${version}`],
+    ALPNProtocols: [kind.version, kind.earlierVersion].flatMap((version) =>
+ version === undefined ? [] : protocolName({ ...kind, version })),
   }) satisfies TlsOptions;
 
 const HANDSHAKE_MS = 10_000;

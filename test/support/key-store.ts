@@ -35,7 +35,7 @@ export class TestKeyStore {
     this.#hsms = [first, await this.cluster.join(first, 'hsm-second23456')];
     await this.setPassword(PASSWORD, 'createUser');
     this.#kms = await startKms({
-      clusters: { find: async (_place, id) => this.#find(id) },
+      clusters: { find: async (_place, id) => this.#find(id), awaitBackup: async () => undefined },
       ...(attestationRoots !== undefined && { attestationRoots }),
     });
   }

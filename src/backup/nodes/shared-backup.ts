@@ -77,7 +77,7 @@ export class SharedBackup implements Backup {
   }
 
   async peek(): Promise<Archive<Point> | undefined> {
-    return (await this.#read((repository) => readHead(repository, this.#parts.source))).head;
+    return (await this.read((repository) => readHead(repository, this.#parts.source))).head;
   }
 
   async save(): Promise<boolean> {
@@ -173,7 +173,7 @@ export class SharedBackup implements Backup {
 
   /** Other failures are the leader's to report. */
   #isBehind(): Promise<boolean> {
-    const checking = this.#read((repository) => readOwnHead(repository, this.#parts)).then(
+    const checking = this.read((repository) => readOwnHead(repository, this.#parts)).then(
       () => false,
       (error: unknown) => {
         if (!(error instanceof BackupError && error.code === 'behind')) return false;
@@ -184,7 +184,11 @@ export class SharedBackup implements Backup {
     return Promise.race([checking, delay(CHECK_MS, false, { ref: false })]);
   }
 
-  async #read<T>(read: (repository: RepositoryAccess) => Promise<T>): Promise<T> {
+  wake(): void {
+    this.#writer?.continuous.wake();
+  }
+
+  async read<T>(read: (repository: RepositoryAccess) => Promise<T>): Promise<T> {
     const child = repositoryProcess(this.#parts);
     return read(accessThrough(child, new AbortController().signal)).finally(() => child.kill());
   }

@@ -3,7 +3,7 @@
 import type { Row } from '../../platform/database/contract.ts';
 import type { FileRef } from '../../platform/database/table.ts';
 import type { RotationProofs } from '../../seal/rotation-record.ts';
-import type { ClusterImage, StaleCluster } from '../../services/cloudhsm/index.ts';
+import type { StaleCluster, StoredImage } from '../../services/cloudhsm/index.ts';
 import { BackupError } from '../errors.ts';
 
 /** The part of the journal that a point has. */
@@ -48,7 +48,7 @@ export interface Point {
   readonly journal: JournalExtent;
   /** In a snapshot, the paths of the journal's closed segments, which are stored as copies. */
   readonly segments: readonly string[];
-  readonly clusters: readonly CopiedCluster[];
+  readonly clusters: readonly StoredImage[];
   /** The HSM clusters whose latest changes may be missing. */
   readonly staleClusters: readonly StaleCluster[];
   /** The name of the content index; null if no row names a file. */
@@ -110,11 +110,6 @@ export const needsOtherSeal = (
       `${name} is encrypted for another seal: use generation ${summary.seal} of the seal of its server`,
     ].join('; '),
   );
-
-export interface CopiedCluster extends ClusterImage {
-  /** The name of the copy in the repository. */
-  readonly copy: string;
-}
 
 /** The summary of a content index. */
 export interface ContentSummary {

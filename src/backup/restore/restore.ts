@@ -216,7 +216,8 @@ async function restorePoint(
       ? undefined
       : await restoreVolumes(repository, files.folder, (host ?? files).folder, isLast);
   const clusters: ClusterImage[] = [];
-  for (const image of point.clusters) {
+  // The HSMs on other machines outlast the server, and their images stay in the repository.
+  for (const image of point.clusters.filter(({ remote }) => remote === undefined)) {
     const file = { path: `${HSM_BACKUPS_FOLDER}/${image.backupId}`, sha256: image.content.sha256 };
     if (await files.copy(repository, file, image.copy)) clusters.push(image);
     else losses.push(staleClusterText({ ...image, problem: `${image.copy} is missing or damaged.` }));

@@ -28,7 +28,7 @@ export async function requireNoLocalData(
     new BackupError('target', `the backup has ${what}, and nodes keep nothing on disk. ${advice}`);
   const remove = (what: string) =>
     `Restore it into a folder, or delete ${what} on the server first (docs/operate/several-nodes.md)`;
-  const [cluster] = [...clusters, ...staleClusters];
+  const [cluster] = [...clusters.filter(({ remote }) => remote === undefined), ...staleClusters];
   if (cluster)
     throw refuse(`HSMs of the server's own machine (${cluster.clusterId})`, remove('those clusters'));
   using rows = openUnverifiedRows(storePath(folder));

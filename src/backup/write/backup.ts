@@ -2,6 +2,7 @@
 
 import type { Archive } from '../repository/archive.ts';
 import type { Point } from '../repository/point.ts';
+import type { RepositoryAccess } from '../repository/removals.ts';
 import type { VolumeAge } from '../volumes/changes.ts';
 
 export interface BackupState {
@@ -10,6 +11,8 @@ export interface BackupState {
   /** The id of the repository, once it has been opened. */
   readonly id?: string;
   readonly newest?: Pick<Point, 'time' | 'staleClusters'> & {
+    /** It is absent in what an earlier version has published. */
+    readonly clusters?: Point['clusters'];
     /** The first index of the journal's last segment. */
     readonly segment: number;
   };
@@ -48,6 +51,10 @@ export interface Backup {
   stop(): Promise<void>;
   /** Returns the newest point, without writing to the repository. */
   peek(): Promise<Archive<Point> | undefined>;
+  /** Runs `work`, which MUST only read from the repository. */
+  read<T>(work: (repository: RepositoryAccess) => Promise<T>): Promise<T>;
+  /** Starts a point soon, if this process writes the repository. */
+  wake(): void;
   /** Returns whether all commits to `sync` tables so far have become durable in the repository. */
   save(): Promise<boolean>;
   /** See `BackupView.isCompared`. */

@@ -14,6 +14,7 @@ import { BackupError } from '../errors.ts';
 import { accessThrough, repositoryProcess } from '../repository/access.ts';
 import type { Archive } from '../repository/archive.ts';
 import type { Point } from '../repository/point.ts';
+import type { RepositoryAccess } from '../repository/removals.ts';
 import type { Backup, BackupState, BackupWriter } from './backup.ts';
 import { drainingWriter } from './drain.ts';
 import type { BackupSession, SessionParts } from './session.ts';
@@ -83,7 +84,7 @@ export class ContinuousBackup implements Backup {
       ...(problem !== undefined && { problem }),
       ...(session && { id: session.id }),
       ...(point && {
-        newest: { time: point.time, staleClusters: point.staleClusters, segment: point.journal.last.first },
+        newest: { time: point.time, clusters: point.clusters, staleClusters: point.staleClusters, segment: point.journal.last.first },
       }),
       incomplete: session?.writer.incomplete ?? 0,
       ...(session && { volumes: session.volumes.oldest }),
@@ -138,8 +139,11 @@ export class ContinuousBackup implements Backup {
 
   /** Returns the newest point, without writing to the repository. */
   async peek(): Promise<Archive<Point> | undefined> {
-    return (await readHead(accessThrough(this.#child, new AbortController().signal), this.#parts.source))
-      .head;
+    return (await this.read((repository) => readHead(repository, this.#parts.source))).head;
+  }
+
+  read<T>(work: (repository: RepositoryAccess) => Promise<T>): Promise<T> {
+    return work(accessThrough(this.#child, new AbortController().signal));
   }
 
   /** Returns whether all commits so far have become durable in the repository. */

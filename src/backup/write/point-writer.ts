@@ -216,6 +216,7 @@ export class PointWriter {
         images.every((image) => known.includes(image)) ||
         cuts === MAX_CUTS
       ) {
+        const remote = await this.#takeRemoteImages(number);
         const domainKeys = [...new Set([...keys, ...source.domain.inForce.keys].map(({ id }) => id))];
         return {
           ...instant,
@@ -225,7 +226,7 @@ export class PointWriter {
             number,
             time,
             domainKeys,
-            clusters: images,
+            clusters: [...images, ...remote],
             staleClusters: stale,
           },
         };
@@ -233,6 +234,17 @@ export class PointWriter {
       known = images;
       await this.#release(instant.cut);
     }
+  }
+
+  /** A lone snapshot has none: the HSMs on other machines outlast the server, and a tenant could not restore from it. */
+  async #takeRemoteImages(number: number): Promise<Point['clusters']> {
+    const { source, repository, isLone } = this.#parts;
+    if (isLone) return [];
+    return source.clusters.takeRemote(this.#headOfThisSeal()?.clusters ?? [], async (image, bytes) => {
+      const copy = numberedName('clusters', number, image.backupId);
+      await repository.copy(copy, bytes);
+      return { ...image, copy };
+    });
   }
 
   #describe({ cut, isRepaired, extent: { closed: _, ...journal } }: Instant) {

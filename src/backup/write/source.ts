@@ -30,7 +30,7 @@ export interface BackupSource extends Tables {
   readonly cut: () => Promise<Instant>;
   readonly authenticator: RowAuthenticator;
   readonly domain: Pick<Domain, 'inForce'>;
-  readonly clusters: Pick<ClusterImages, 'take'>;
+  readonly clusters: Pick<ClusterImages, 'take' | 'takeRemote'>;
   readonly captures: Captures;
   readonly tiles: Pick<Tiles, 'readBundle'>;
   /** Where the content of objects is, unless it is in the data folder. */

@@ -156,6 +156,7 @@ const places: readonly (readonly [prefix: string, words: string])[] = [
   ['settings-file', 'a file of the server’s settings'],
   [SECRETS_FOLDER, 'the saved secrets of the HSMs'],
   [SECRETS_COPY, 'a copy of the HSMs’ secrets'],
+  ['recovery-key-file:', 'the file of the recovery key'],
   ['hsm-backup:', 'a backup of the HSMs'],
   ['hsm:', 'the files of the HSMs'],
   ['backup', 'a backup'],

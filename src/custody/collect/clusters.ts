@@ -150,6 +150,7 @@ export class Clusters implements HsmFacts {
             .filter((backup) => mayHold(backup, material))
             .flatMap((backup) => filesOf(backup, cluster, copied.has(backup.id), hostOf))
             .concat(serverBackups.flatMap((backup) => imagesIn(backup, cluster, material, machine)))
+            .concat(serverBackups.flatMap((backup) => remoteImagesIn(backup, cluster, material, hostOf)))
             .filter(() => !isGone),
           isRemoteAtLocalAddress: machinesOf(cluster).some(({ id }) => this.#parts.isOtherHere(id)),
           open: {
@@ -349,6 +350,25 @@ function imagesIn(
   return [
     { id: `${cluster.id} in ${id}`, until: undefined, host, onDataDisk: where === 'data disk', sealOpens },
   ];
+}
+
+/** Like `imagesIn`, for a cluster on other machines. A folder that replaces the server's backup is on that machine. */
+function remoteImagesIn(
+  { id, completed = Infinity, remoteImages = [], where }: KnownBackup,
+  cluster: ClusterRecord,
+  { made = 0, erased = Infinity }: HsmMaterialName,
+  hostOf: HostOf,
+) {
+  return remoteImages
+    .filter(({ clusterId, since }) => clusterId === cluster.id && made <= completed && erased >= since)
+    .map(({ machine, target, hostOpens }) => ({
+      id: `${cluster.id} from ${machine} in ${target === 'folder' ? 'its backup folder' : id}`,
+      until: undefined,
+      host: hostOf(target === 'folder' ? machine : undefined),
+      onDataDisk: target === 'folder' || where === 'data disk',
+      sealOpens: hostOpens,
+      madeOn: { host: hostOf(machine), hasRecoveryKey: target === 'recovery-key' },
+    }));
 }
 
 /** Each file is a place of its own. The one on the cluster's first machine has the plain id. */

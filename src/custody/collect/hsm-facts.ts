@@ -25,6 +25,8 @@ export interface HsmBackup {
   readonly onDataDisk: boolean;
   /** Whether the backup was created in unattended mode. If so, the host's seal opens it even after a mode change. */
   readonly sealOpens: boolean;
+  /** Set for an image from another machine, whose seal `sealOpens` then refers to. `host` is as above. */
+  readonly madeOn?: { readonly host: string | undefined; readonly hasRecoveryKey: boolean };
 }
 
 /** A machine on which the unlock code and the administrator's password were saved. */

@@ -21,6 +21,7 @@ import {
   hsmStoreName,
   kmsUserName,
   OWN_MACHINE,
+  recoveryKeyName,
   SEAL,
   SECRETS_COPY,
   SECRETS_FOLDER,
@@ -320,17 +321,45 @@ function backupOf(context: HsmContext, holding: ClusterWithMaterial, backup: Hsm
   const place = hsmBackupName(backup.id);
   const until = backup.until === undefined ? {} : { until: toIsoTime(backup.until) };
   const host = hostOf(context, backup.host);
-  const { seal, facts: sealFacts } = sealOf(context, host);
+  const madeOn = backup.madeOn ? hostOf(context, backup.madeOn.host) : host;
+  const { seal, facts: sealFacts } = sealOf(context, madeOn);
+  const openedBy = backup.sealOpens ? seal : undefined;
   const isHere = host === context.machine.host;
   return [
-    ...withBasis(
-      recorded('store'),
-      { fact: 'place', place, kind: 'backup', host, ...until },
-      ...encryptedCopyFacts(place, holding, backup.sealOpens ? seal : undefined),
-      ...(backup.sealOpens ? sealFacts : []),
-    ),
-    ...restoreFacts(context, holding),
+    ...withBasis(recorded('store'), { fact: 'place', place, kind: 'backup', host, ...until }),
+    ...(backup.madeOn?.hasRecoveryKey
+      ? recoveryKeyFacts(context, holding, place, madeOn, openedBy)
+      : withBasis(recorded('store'), ...encryptedCopyFacts(place, holding, openedBy))),
+    ...withBasis(recorded('store'), ...(backup.sealOpens ? sealFacts : [])),
+    ...(backup.madeOn?.hasRecoveryKey ? [] : restoreFacts(context, holding)),
     ...readers(context, place, isHere, ['thief-of-backup', ...(backup.onDataDisk ? ['thief-of-disk'] : [])]),
+  ];
+}
+
+/**
+ * An image under a recovery key needs that key as well as the unlock code or the seal. A stored secret is under one key,
+ * so the pair is modelled as one secret, which is stored under the unlock code in the file of the recovery key. The
+ * machine created that file, and the server cannot know whether it was removed.
+ */
+function recoveryKeyFacts(
+  context: HsmContext,
+  { cluster, material }: ClusterWithMaterial,
+  image: string,
+  host: string,
+  seal: string | undefined,
+): readonly Fact[] {
+  const [place, secret] = [`recovery-key-file:${host}`, recoveryKeyName(cluster.id, host)];
+  const held = cluster.device === undefined ? material.id : devicePinName(cluster.device.name);
+  return [
+    ...withBasis(recorded('store'), { fact: 'stored', secret: held, place: image, under: secret }),
+    ...withBasis(
+      assumed('the recovery key is still on the machine of the HSMs'),
+      { fact: 'place', place, kind: 'hsm', host },
+      ...[unlockName(cluster.id), ...(seal === undefined ? [] : [seal])].map(
+        (under): FactWithoutBasis => ({ fact: 'stored', secret, place, under }),
+      ),
+    ),
+    ...readers(context, place, host === context.machine.host, ['thief-of-disk']),
   ];
 }
 

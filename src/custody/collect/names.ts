@@ -72,6 +72,8 @@ export const hsmStoreName = (process: string): string => `${process} store`;
 export const hsmBackupName = (id: string): string => `hsm-backup:${id}`;
 export const storageKeyName = (cluster: string): string => `storage-key:${cluster}`;
 export const unlockName = (cluster: string): string => `unlock:${cluster}`;
+/** A machine's recovery key together with a way to open the backups of a cluster. Its images need both. */
+export const recoveryKeyName = (cluster: string, host: string): string => `recovery-key:${cluster} on ${host}`;
 export const administratorName = (cluster: string): string => `hsm-administrator:${cluster}`;
 /** The files with a cluster's unlock code and administrator's password, and the copies that may outlast them. */
 export const SECRETS_FOLDER = 'secrets-folder';

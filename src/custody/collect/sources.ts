@@ -71,6 +71,14 @@ export interface KnownBackup {
   readonly days?: number;
   /** The HSM clusters that it has images of, by id, and whether the seal opens any of them. */
   readonly hsmImages?: Readonly<Record<string, boolean>>;
+  /** The images of clusters on other machines. `since` is the time of the oldest, and `hostOpens` is about that machine's seal. */
+  readonly remoteImages?: readonly {
+    readonly clusterId: string;
+    readonly machine: string;
+    readonly target: 'recovery-key' | 'server' | 'folder';
+    readonly since: number;
+    readonly hostOpens: boolean;
+  }[];
   /** Undefined for a repository, and if the end was not recorded. */
   readonly completed: number | undefined;
   readonly domainKeys: readonly number[];

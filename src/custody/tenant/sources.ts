@@ -64,7 +64,7 @@ export async function tenantSources(
     erasurePending: all.erasurePending,
     isBucketKeyOpen: all.isBucketKeyOpen,
     backups: async () =>
-      (await all.backups()).map(({ hsmImages: _, ...backup }) => ({ ...backup, path: '' })),
+      (await all.backups()).map(({ hsmImages: _, remoteImages: _remote, ...backup }) => ({ ...backup, path: '' })),
     declared: declarationsFor(viewer, all.declared),
     declarations: async () =>
       shown.filter((entry, i) => !isDeepStrictEqual(entry, { ...shown[i - 1], from: entry.from })),

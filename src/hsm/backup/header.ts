@@ -63,6 +63,20 @@ export function readBackupHeader<T>(
   }
 }
 
+/** Returns the header with which these bytes begin, or undefined if they are not the start of a backup. */
+export function headerOfBackup(start: Buffer): Buffer | undefined {
+  if (!start.subarray(0, MAGIC.length).equals(MAGIC)) return undefined;
+  const [reader, writer] = [new Reader(start, MAGIC.length), new Writer()];
+  try {
+    header.write(writer, header.read(reader));
+    bytes.write(writer, bytes.read(reader));
+  } catch (error) {
+    if (error instanceof FrameError) return undefined;
+    throw error;
+  }
+  return Buffer.concat([MAGIC, writer.take()]);
+}
+
 /** Whether the header belongs to a backup under this key. */
 export function isHeaderAuthentic({ mac, ...signed }: BackupHeader, key: KeyObject): boolean {
   const expected = macOf(signed, key);

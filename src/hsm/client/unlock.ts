@@ -72,7 +72,7 @@ function openLocked(
   { seen = 0 }: UnlockOptions,
 ): KeyObject {
   // An HSM without a certificate has no store yet, and restores a backup.
-  if (peer.hsmId === '') return openHeader(locked, unlockKey);
+  if (peer.hsmId === '') return openHeader(headerIn(locked), unlockKey);
   const block = readSuperblock(locked);
   if (block === undefined) throw untrusted('it did not send the store of an HSM');
   if (block.hsmId !== peer.hsmId || block.clusterId !== peer.clusterId)
@@ -87,8 +87,10 @@ function openLocked(
   return key;
 }
 
-function openHeader(locked: Buffer, unlockKey: KeyObject): KeyObject {
-  const header = headerIn(locked);
+/** Returns the key of a backup. Throws `wrong-credential` for a wrong code, and `untrusted` for an altered header. */
+export const openBackupKey = (header: BackupHeader, code: string): KeyObject => openHeader(header, keyOf(code));
+
+function openHeader(header: BackupHeader, unlockKey: KeyObject): KeyObject {
   const key = openAny(header.wraps, unlockKey);
   if (!isHeaderAuthentic(header, key)) throw untrusted('the key in its backup belongs to other data');
   return key;

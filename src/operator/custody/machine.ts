@@ -185,6 +185,7 @@ async function toKnownBackup(record: BackupRecord, data: string): Promise<KnownB
     domainKeys: holds?.domainKeys ?? [],
     ...(record.kind && { kind: record.kind }),
     ...(record.days !== undefined && { days: record.days }),
+    ...(holds?.remoteImages && { remoteImages: Object.values(holds.remoteImages) }),
     ...(holds?.hsmImages && { hsmImages: holds.hsmImages }),
     deleted: deleted && { time: deleted.time, how: deleted.how, entry: deleted.eventId },
     where:

@@ -45,7 +45,7 @@ export async function startServices(front: JoinedFront, hsmHost: HsmHosts, local
     // The journal was opened with the given retention, before the approved or shared one was known.
     live.own.journalRetentionDays !== live.current.journalRetentionDays ||
     (await base.guard.check(front.clock.now())) !== undefined;
-  const { images: clusters } = await host.use(cloudHsmService);
+  const { clusterImages: clusters } = await host.use(cloudHsmService);
   const { attachments } = await host.use(ec2Service);
   const backup = await bindBackup({ ...base, host, clusters, attachments });
   const identity = await identityForHosts(settings, rows);
@@ -120,7 +120,7 @@ async function startHost(base: Base, activation: Activation): Promise<ServiceHos
   });
   // A restore needs these two, and the others must not see its rows before it is complete.
   await host.use(kmsService);
-  const { images: clusters } = await host.use(cloudHsmService);
+  const { clusterImages: clusters } = await host.use(cloudHsmService);
   if (restore !== undefined) {
     if (joined === undefined) await restoreAuthority(settings.data, rows, authenticator);
     const domainKeys = base.domain.inForce.keys.map(({ id }) => id);

@@ -13,6 +13,7 @@ import { operationsOf } from '../../platform/service/operation.ts';
 import type { Backups } from './backups.ts';
 import type { Clusters } from './clusters.ts';
 import type { ClusterEvents } from './events.ts';
+import type { RemoteImages } from './images/remote-images.ts';
 import type { ClusterTimers } from './timers.ts';
 
 export type CloudHsmCall = Call<RowsChange>;
@@ -29,6 +30,7 @@ export interface CloudHsm {
   readonly clusters: Clusters;
   readonly backups: Backups;
   readonly host: HsmHosts;
+  readonly images: RemoteImages;
   readonly events: ClusterEvents;
   readonly timers: ClusterTimers;
   readonly clock: Clock;

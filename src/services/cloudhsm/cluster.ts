@@ -56,6 +56,8 @@ export interface HsmRecord {
   readonly deleted?: number;
   /** The cluster's mode at that time. */
   readonly deletedIn?: Mode;
+  /** When its owner gave it up. In `lost`, it is then never erased. */
+  readonly givenUp?: number;
 }
 
 /** A machine other than the server's. */
@@ -112,7 +114,7 @@ export interface ClusterRecord extends AccountRegion {
   readonly tags: readonly Tag[];
   readonly secretsOn?: SecretsHistory;
   readonly hsms: readonly HsmRecord[];
-  /** HSMs that were deleted while their machine could not be reached. They are erased if it comes back. */
+  /** HSMs that were deleted while their machine could not be reached. They are erased if it comes back, unless given up. */
   readonly lost?: readonly HsmRecord[];
   /** The total hours of HSMs that were removed, each rounded up as AWS bills them. */
   readonly meteredHours?: number;

@@ -68,6 +68,12 @@ export class ClusterDirectory {
     return found === undefined || found.value.state === 'DELETED' ? undefined : this.#entry(found.value);
   }
 
+  /** See `RemoteImages.awaitImage`. */
+  async awaitBackup(accountRegion: AccountRegion, id: string): Promise<void> {
+    const found = await this.#parts.clusters.get(accountRegion, id);
+    if (found !== undefined) await this.#parts.images.awaitImage(found.value);
+  }
+
   async all(accountRegion: AccountRegion): Promise<readonly ClusterEntry[]> {
     const found = (await this.#parts.clusters.all(accountRegion)).map(({ value }) => value);
     return found.filter(({ state }) => state !== 'DELETED').map((cluster) => this.#entry(cluster));

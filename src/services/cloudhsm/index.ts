@@ -11,6 +11,7 @@ import { tenantMachineTable } from './machines/machine.ts';
 import * as operations from './operations/index.ts';
 import { addExportReceipt } from './operator/add-export-receipt.ts';
 import { backUpHsmClusters } from './operator/back-up-hsm-clusters.ts';
+import { giveUpHsmHost } from './operator/give-up-hsm-host.ts';
 import { listHsmClusters } from './operator/list-hsm-clusters.ts';
 import { recordSavedSecrets } from './operator/record-saved-secrets.ts';
 import { cloudHsmProblems } from './problems.ts';
@@ -21,6 +22,7 @@ const operatorOperations = (started: Awaited<ReturnType<typeof startCloudHsm>>) 
   listHsmClusters(started.directory),
   backUpHsmClusters(started.clusterBackups),
   addExportReceipt(started),
+  giveUpHsmHost(started),
   recordSavedSecrets(started.clusters),
 ];
 
@@ -74,12 +76,15 @@ export { clusterIdIn } from './ids.ts';
 export { isTenantMachine, type TenantMachine, tenantMachineTable } from './machines/machine.ts';
 export {
   addHsmMachine,
+  giveUpHsmMachine,
   listHsmMachines,
   type MachineParts,
   removeHsmMachine,
 } from './machines/operations.ts';
 export type { SavedCluster } from './operator/cluster-backups.ts';
-export type { ClusterImage, ClusterImages, StaleCluster } from './operator/cluster-images.ts';
+export type { ClusterImage, ImageRepository, StoredImage } from './images/image.ts';
+export { describeKeyBackup, getHsmImage, giveUpHsm, restoreHsm } from './machines/recovery.ts';
+export type { ClusterImages, StaleCluster } from './operator/cluster-images.ts';
 export { deviceStates } from './operator/hsm-inventory.ts';
 export { type HsmStatus, hsmStatus, hsmStatusMembers } from './operator/hsm-status.ts';
 

@@ -48,6 +48,14 @@ export const cloudHsmProblems: Problems<Awaited<ReturnType<typeof startCloudHsm>
         'Its cluster works as long as another HSM is active. `lockholm status` shows the cause and the command that fixes it.',
       detect: (_, inventory) => idsWhere(inventory?.hsms, ({ isFaulty }) => isFaulty),
     },
+    ClusterNotBackedUp: {
+      level: 'warning',
+      minutes: 60,
+      summary: 'The keys of an HSM cluster on another machine reach no backup, so they are lost with that machine.',
+      advice:
+        '`lockholm status` shows the cause, and what the owner of that machine must do. If that is a tenant, inform it.',
+      detect: (_, inventory) => listed(inventory?.notBackedUp),
+    },
     ClusterCertificateExpired: {
       level: 'critical',
       minutes: 0,

@@ -17,8 +17,10 @@ import { clusterTable } from './cluster.ts';
 import { Clusters } from './clusters.ts';
 import { ClusterDirectory } from './directory.ts';
 import type { ClusterEventName } from './events.ts';
+import { RemoteImages } from './images/remote-images.ts';
 import { MachineConnections } from './machines/connections.ts';
-import { tenantMachineTable } from './machines/machine.ts';
+import { settingTable } from '../../platform/database/table.ts';
+import { GIVEN_UP_HOSTS, tenantMachineTable } from './machines/machine.ts';
 import { ClusterBackups } from './operator/cluster-backups.ts';
 import { ClusterImages } from './operator/cluster-images.ts';
 import { type ClusterJobs, clusterTimers } from './timers.ts';
@@ -55,6 +57,7 @@ export function bindCloudHsm({
     clusters: new Clusters(rows),
     backups: new Backups(rows),
     host,
+    images: new RemoteImages({ host, clock }),
     events: { commit: (change, event) => own.commit(change, { ...own.begin(), ...event }) },
     timers: clusterTimers,
     clock,
@@ -92,6 +95,9 @@ async function followMachines(platform: Platform): Promise<MachineConnections> {
   const machines = new MachineConnections(platform);
   platform.feed.watch(tenantMachineTable, (changes) =>
     changes === 'unknown' ? machines.load() : Promise.all(changes.map(({ id }) => machines.load(id))),
+  );
+  platform.feed.watch(settingTable, (changes) =>
+    changes === 'unknown' || changes.some(({ id }) => id.startsWith(GIVEN_UP_HOSTS)) ? machines.load() : undefined,
   );
   await machines.load();
   platform.closing.defer(repeat(ALLOW_LIST_MS, () => machines.refresh()));
@@ -135,6 +141,6 @@ export async function startCloudHsm(platform: Platform) {
     machines,
     reconciler,
     clusterBackups,
-    images: new ClusterImages(cloudHsm, platform.live.current.data),
+    clusterImages: new ClusterImages(cloudHsm, platform.live.current.data),
   };
 }

@@ -39,4 +39,9 @@ export interface HsmCluster {
 export interface HsmClusters {
   /** Returns undefined if the cluster does not exist in this account and Region, or was deleted. */
   find(accountRegion: AccountRegion, id: string): Promise<HsmCluster | undefined>;
+  /**
+   * Resolves when the keys that HSMs on other machines have now are backed up, if they send backups. Rejects with
+   * KMSInternalException. The HSMs of the server's own machine are backed up with the commit of a key's row.
+   */
+  awaitBackup(accountRegion: AccountRegion, id: string): Promise<void>;
 }

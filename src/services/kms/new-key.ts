@@ -100,6 +100,7 @@ export async function newKeyInStore(
     materials: [{ id: materialIdOf({ materialId }), created: when.time, state: 'CURRENT' }],
     ...unrotated(false, when),
   };
+  await kms.clusters.awaitBackup(store.value, store.value.clusterId);
   // Fail the commit if the store has changed meanwhile, for example by a disconnect.
   const unchanged = keyStoreTable.expect(store);
   const made = recordGeneratedInHsm(record, materialId, { clusterId: store.value.clusterId, lineage }, when);

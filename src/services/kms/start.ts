@@ -112,6 +112,7 @@ export async function startKms(platform: Platform) {
   // In a drill, the addresses of the clusters belong to the HSMs of the real server.
   const clusters: HsmClusters = {
     find: async (...name) => (platform.backup.isDrill() ? undefined : directory?.find(...name)),
+    awaitBackup: async (...name) => directory?.awaitBackup(...name),
   };
   const network = {
     allowList: () => live.current.xksAllowList,

@@ -7,7 +7,7 @@ import { ConsoleSessions } from '../../platform/auth/console-sessions.ts';
 import { defineService } from '../../platform/service/definition.ts';
 import type { Platform } from '../../platform/service/platform.ts';
 import { noResource } from '../../platform/service/resolvers.ts';
-import { addHsmMachine, cloudHsmService, listHsmMachines, removeHsmMachine } from '../cloudhsm/index.ts';
+import { describeKeyBackup, getHsmImage, giveUpHsm, giveUpHsmMachine, restoreHsm, addHsmMachine, cloudHsmService, listHsmMachines, removeHsmMachine } from '../cloudhsm/index.ts';
 import { cloudTrailService } from '../cloudtrail/index.ts';
 import { ec2Service, getVolumeConnection, revokeVolumeConnection } from '../ec2/index.ts';
 import { getAccountLaw, putAccountLaw } from './account-law.ts';
@@ -98,6 +98,11 @@ export const lockholmService = defineService<Parts, Parts, keyof typeof model.op
     addHsmMachine,
     listHsmMachines,
     removeHsmMachine,
+    giveUpHsmMachine,
+    giveUpHsm,
+    restoreHsm,
+    describeKeyBackup,
+    getHsmImage,
     question('AskCustody', ['Who', 'Subject', 'Stopped', 'WhatIf', 'SetUp']),
     question('CompareEncryption', ['SetUp']),
     question('DescribeCustody', ['Subject', 'Stopped', 'WhatIf']),
@@ -131,6 +136,12 @@ export const lockholmService = defineService<Parts, Parts, keyof typeof model.op
     AddHsmMachine: 'none',
     ListHsmMachines: 'none',
     RemoveHsmMachine: 'none',
+    GiveUpHsmMachine: 'none',
+    GiveUpHsm: 'none',
+    RestoreHsm: 'none',
+    DescribeKeyBackup: 'none',
+    // An image needs the recovery key and the unlock code, which the report follows in the backup itself.
+    GetHsmImage: 'none',
     // The link's session is the caller's own credential in another form: it has the same rights, and ends with it.
     CreateSignInLink: 'none',
     RedeemSignInLink: 'none',
@@ -143,7 +154,7 @@ export const lockholmService = defineService<Parts, Parts, keyof typeof model.op
     ExplainCustody: 'none',
     ReportCustody: 'none',
   },
-  atLimit: { GetVolumeConnection: 'allowed', PutRootRecipient: 'overdraft' },
+  atLimit: { GetVolumeConnection: 'allowed', PutRootRecipient: 'overdraft', GiveUpHsm: 'allowed', GiveUpHsmMachine: 'allowed' },
   // The console checks no proofs. The others would give a new link, a volume's content, or the next root access key.
   inConsole: [
     ...['RedeemSignInLink', 'EndConsoleSession'],

@@ -95,6 +95,7 @@ export const declarations = {
   GetStorageUsage: { reveals: 'inventory', writes: 'nothing' },
   ListAccess: { reveals: 'inventory', writes: 'nothing' },
   ListAccessKeys: { reveals: 'inventory', writes: 'nothing' },
+  GiveUpHsmHost: { reveals: 'inventory', writes: 'safeguards', action: 'restore' },
   ListAccounts: { reveals: 'inventory', writes: 'nothing' },
   ListAllOrders: { reveals: 'released', writes: 'nothing' },
   ListBackups: { reveals: 'server', writes: 'nothing' },

@@ -14,10 +14,11 @@ import {
   type StoredBackup,
 } from '../backup.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
-import { type ClusterRecord, type HsmRecord, locationOf, putCluster } from '../cluster.ts';
+import { type ClusterRecord, locationOf, putCluster } from '../cluster.ts';
 import type { ClusterEvent, ClusterEventName } from '../events.ts';
 import { backupArn, clusterArn } from '../ids.ts';
 import type { BackupTimer, ClusterTimer } from '../timers.ts';
+import { changesOf } from './changes.ts';
 import { createBackupWithJob } from './new-backup.ts';
 import { eventOf } from './progress.ts';
 import { limitOf } from './run-request.ts';
@@ -77,7 +78,8 @@ export async function makeBackup(timer: BackupTimer, parts: CloudHsm, leaving?: 
 async function copyFiles(stored: StoredBackup, source: BackupSource, parts: CloudHsm): Promise<void> {
   const { account, id: backupId, elsewhere } = stored.value;
   const original = (await parts.backups.get({ account, region: source.region }, source.backupId))?.value;
-  if (original?.content === undefined || original.state === 'DELETED')
+  const isLost = elsewhere !== undefined && remoteCopiesOf(stored.value).every((id) => parts.host.givenUp.has(id));
+  if (original?.content === undefined || original.state === 'DELETED' || isLost)
     return erase(stored, parts.clock.now(), parts);
   const machines = [...(elsewhere === undefined ? [undefined] : []), ...remoteCopiesOf(stored.value)];
   const request = { backupId, sourceId: source.backupId };
@@ -107,25 +109,6 @@ function sourcesOf(
       sources.set(machine, hsm.id);
   }
   return sources;
-}
-
-/**
- * Returns the number of changes by HSM id. For an HSM that is not active, it uses the host's last report. If `isStrict`,
- * it rejects rather than return a number that may be too low.
- */
-export async function changesOf(
-  hsms: readonly HsmRecord[],
-  { host }: CloudHsm,
-  isStrict = false,
-): Promise<Readonly<Record<string, number>>> {
-  const counted = hsms.map(async ({ id, state }) => {
-    const asked = host.state(id) === 'active' ? host.call('describe', { hsmId: id }) : undefined;
-    const status = (await (isStrict ? asked : asked?.catch(() => undefined))) ?? host.status(id);
-    if (isStrict && status === undefined && state === 'ACTIVE')
-      throw new HsmError('unavailable', `the host has not reported on ${id}`);
-    return [id, status?.changes ?? 0] as const;
-  });
-  return Object.fromEntries(await Promise.all(counted));
 }
 
 /** Marks the backup as deleted, because no HSM is left to create it from. */

@@ -61,7 +61,10 @@ function hsmState(
   hsm: HsmRecord,
   host: HsmHosts,
 ): { State: HsmState; StateMessage?: string } {
-  if (hsm.state === 'DELETE_IN_PROGRESS') return { State: hsm.state };
+  if (hsm.state === 'DELETE_IN_PROGRESS') {
+    const waits = `Its deletion waits until it runs and is unlocked. If it is lost for good: lockholm hsm give-up ${hsm.id}`;
+    return { State: hsm.state, ...(host.state(hsm.id) !== 'active' && { StateMessage: waits }) };
+  }
   const problem = hsmProblem(cluster, hsm, host);
   const State = hsm.state === 'ACTIVE' && problem !== undefined ? 'DEGRADED' : hsm.state;
   return { State, ...(problem !== undefined && { StateMessage: problem }) };

@@ -1,7 +1,6 @@
 /** The jobs of clusters and HSMs. Each reads its row again, and does nothing if the work was done or cancelled. */
 
 import { HsmError } from '../../../hsm/protocol/errors.ts';
-import type { RowsChange } from '../../../platform/database/rows-contract.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import {
   ageInHours,
@@ -87,8 +86,9 @@ export async function removeHsm(timer: HsmTimer, parts: CloudHsm): Promise<void>
   if (!isLost) await parts.host.call('remove', { hsmId: timer.hsmId });
   const left = await findDeleted(timer, parts);
   if (left === undefined) return;
+  const remaining = withoutHsm(left.stored.value, left.hsm, parts.clock.now(), isLost);
   await parts.events.commit(
-    withoutHsm(left, parts.clock.now(), isLost),
+    hsmsByAddress.deleteWith(replaceCluster(left.stored, remaining), left.hsm.address),
     eventOf(left.stored.value, 'DeleteHsm', timer.hsmId),
   );
   // The other HSMs must remove it from their members.
@@ -98,7 +98,7 @@ export async function removeHsm(timer: HsmTimer, parts: CloudHsm): Promise<void>
 /** Erases one lost HSM whose machine is back, if there is any. Returns whether it did. */
 export async function eraseLostHsm(stored: StoredCluster, { host, events }: CloudHsm): Promise<boolean> {
   const { value: cluster } = stored;
-  const hsm = cluster.lost?.find((each) => machineProblem(cluster, each, host) === undefined);
+  const hsm = cluster.lost?.find((each) => each.givenUp === undefined && machineProblem(cluster, each, host) === undefined);
   if (hsm === undefined) return false;
   await host.callAt(locationOf(cluster, hsm), 'remove', { hsmId: hsm.id });
   const lost = cluster.lost?.filter((each) => each !== hsm) ?? [];
@@ -118,12 +118,11 @@ async function findDeleted(timer: HsmTimer, parts: CloudHsm): Promise<FoundHsm |
 }
 
 /** A cluster that is not active yet has its key in this HSM only, so without the HSM it is uninitialized again. */
-function withoutHsm({ stored, hsm }: FoundHsm, now: number, isLost: boolean): RowsChange {
-  const hsms = stored.value.hsms.filter(({ id }) => id !== hsm.id);
-  const isInactive = stored.value.state !== 'ACTIVE';
-  const { csr: _csr, ...kept } = stored.value;
+export function withoutHsm(cluster: ClusterRecord, hsm: HsmRecord, now: number, isLost: boolean): ClusterRecord {
+  const hsms = cluster.hsms.filter(({ id }) => id !== hsm.id);
+  const isInactive = cluster.state !== 'ACTIVE';
+  const { csr: _csr, ...kept } = cluster;
   const lost = isLost && { lost: [...(kept.lost ?? []), hsm] };
   const value = { ...kept, ...lost, meteredHours: (kept.meteredHours ?? 0) + ageInHours(hsm, now) };
-  const change = replaceCluster(stored, { ...(isInactive ? uninitialized(value) : value), hsms });
-  return hsmsByAddress.deleteWith(change, hsm.address);
+  return { ...(isInactive ? uninitialized(value) : value), hsms };
 }

@@ -185,6 +185,7 @@ export class Reconciler {
       this.#degraded.add(id);
     else this.#degraded.delete(id);
     this.#noteTampering(stored);
+    this.#parts.images.refresh(cluster);
   }
 
   async #act(stored: StoredCluster): Promise<void> {

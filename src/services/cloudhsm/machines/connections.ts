@@ -7,9 +7,11 @@ import { HostClient } from '../../../hsm-host/client.ts';
 import { remoteHsmClient } from '../../../hsm-host/remote-host.ts';
 import { retryConflicts } from '../../../platform/database/conflict.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
+import { settingTable } from '../../../platform/database/table.ts';
 import type { Platform } from '../../../platform/service/platform.ts';
 import {
   bindingOf,
+  GIVEN_UP_HOSTS,
   isAllowedAddress,
   notAllowed,
   type TenantMachine,
@@ -47,15 +49,21 @@ export class MachineConnections {
   /** Applies the rows whose ids begin with `prefix`. Never rejects: `refresh` retries. */
   load(prefix = ''): Promise<void> {
     return this.#loads.run(async () => {
-      const { rows, live, log } = this.#parts;
+      const { rows, live, log, hsmHost } = this.#parts;
       const allowList = live.current.hsmAllowList;
       try {
         const gone = new Set(this.#known.keys().filter((id) => id.startsWith(prefix)));
         for await (const { id, value } of scanAll(rows, tenantMachineTable, prefix)) {
+          // A removed machine can be added again.
+          if (value.givenUp === undefined) hsmHost.givenUp.delete(value.id);
+ else hsmHost.givenUp.add(value.id);
+          if (value.givenUp !== undefined) continue;
           gone.delete(id);
           this.#put(id, value, isAllowedAddress(value.host, allowList));
         }
         for (const id of gone) this.#remove(id);
+        for await (const { id } of scanAll(rows, settingTable, GIVEN_UP_HOSTS))
+          hsmHost.givenUp.add(id.slice(GIVEN_UP_HOSTS.length));
         if (prefix === '') this.#applied = allowList;
       } catch (error) {
         this.#applied = undefined;

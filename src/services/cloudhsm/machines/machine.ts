@@ -24,7 +24,12 @@ export interface TenantMachine {
   readonly wasOnServer: boolean;
   /** Its pre-shared key as a token, in base64. */
   readonly token: string;
+  /** When the account gave it up. The row stays, so that the machine is refused and its past counts as the account's. */
+  readonly givenUp?: number;
 }
+
+/** Followed by a machine id, this names the row of the table `setting` for a host that the operator has given up. */
+export const GIVEN_UP_HOSTS = 'hsm-host-given-up/';
 
 /** Returns the binding of a machine's token. */
 export const bindingOf = ({ account, id }: Pick<TenantMachine, 'account' | 'id'>): Binding => ({

@@ -1,4 +1,4 @@
-/** AddHsmMachine, ListHsmMachines and RemoveHsmMachine, which are operations of the `lockholm` service. */
+/** AddHsmMachine, ListHsmMachines, GiveUpHsmMachine and RemoveHsmMachine, which are operations of the `lockholm` service. */
 
 import { accessDenied, ServiceError, validationError } from '../../../core/errors.ts';
 import type * as model from '../../../core/shapes/lockholm.ts';
@@ -11,7 +11,8 @@ import { joinChanges, settingTable } from '../../../platform/database/table.ts';
 import { operationsOf } from '../../../platform/service/operation.ts';
 import { noResource } from '../../../platform/service/resolvers.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
-import { clusterTable, membersOf } from '../cluster.ts';
+import { giveUpHsms } from '../cluster/give-up.ts';
+import { type ClusterRecord, clusterTable, type HsmRecord, membersOf } from '../cluster.ts';
 import { hsmLimitTable } from '../clusters.ts';
 import type { MachineConnections } from './connections.ts';
 import {
@@ -65,9 +66,14 @@ export const addHsmMachine = operation('AddHsmMachine', {
     const limit = await rows.get(hsmLimitTable, limitId);
     const all = await listMachines(rows, account);
     const stored = all.find((each) => each.id === rowId);
+    if (stored?.value.givenUp !== undefined)
+      throw new ServiceError(
+        'MachineGivenUpException',
+        `This machine was given up, so it is refused, and its files are left as they are. Use a new data folder, or run: lockholm hsm machine remove ${id}`,
+      );
     requirePlace(
       zones,
-      all.flatMap((each) => (each === stored ? [] : each.value)),
+      all.flatMap((each) => (each === stored || each.value.givenUp !== undefined ? [] : each.value)),
     );
     const binding = encodeBinding(bindingOf({ account, id }));
     const { token } = await engine.call('sealStoreCredential', { binding, password: Key });
@@ -101,7 +107,7 @@ function requirePlace(zones: readonly string[], others: readonly TenantMachine[]
   );
   if (rival !== undefined)
     throw conflict(
-      `The machine at ${rival.host} gets the HSMs of these zones. Name others with --zones, or run: lockholm hsm machine remove ${rival.id}`,
+      `The machine at ${rival.host} gets the HSMs of these zones. Name others with --zones, or run: lockholm hsm machine remove ${rival.id}. If that machine is lost, add --restore with the folder of your secrets.`,
     );
 }
 
@@ -111,8 +117,9 @@ export const listHsmMachines = operation('ListHsmMachines', {
   accepts: 'all',
   readOnly: true,
   audit: [],
-  run: async (_input, { account }, _, { rows, cloudHsm }) => ({
-    Machines: (await listMachines(rows, account)).map(({ id, value }) => {
+  async run(_input, { account }, _, { rows, cloudHsm }) {
+    const clusters = await Array.fromAsync(cloudHsm.clusters.everywhere(`${account}/`), ({ value }) => value);
+    const Machines = (await listMachines(rows, account)).map(({ id, value }) => {
       const client = cloudHsm.machines.clientOf(id);
       return {
         MachineId: value.id,
@@ -124,9 +131,53 @@ export const listHsmMachines = operation('ListHsmMachines', {
         OnServer: value.wasOnServer,
         Connected: client?.machineId !== undefined,
         ...(client?.problem !== undefined && { Problem: client.problem }),
+        ...(value.givenUp !== undefined && { GivenUp: value.givenUp }),
+        Clusters: clusters.flatMap((cluster) => clusterOn(value.id, cluster)),
       };
-    }),
-  }),
+    });
+    return { Machines };
+  },
+});
+
+function clusterOn(machine: string, { region, id, state, hsms, lost = [] }: ClusterRecord) {
+  const isThere = (hsm: HsmRecord): boolean => hsm.machine === machine;
+  if (state === 'DELETED' || ![...hsms, ...lost].some(isThere)) return [];
+  return [{ Region: region, ClusterId: id, HsmIds: hsms.filter(isThere).map((hsm) => hsm.id) }];
+}
+
+async function requireMachine(rows: Rows, account: string, id: string) {
+  const stored = await rows.get(tenantMachineTable, `${account}/${id}`);
+  if (stored !== undefined) return stored;
+  throw new ServiceError(
+    'NotFoundException',
+    `The account has no machine ${id}. To list them: lockholm hsm machine list`,
+  );
+}
+
+/** Refuses a lost machine from now on, and frees its zones for another. GiveUpHsm comes first, for each of its HSMs. */
+export const giveUpHsmMachine = operation('GiveUpHsmMachine', {
+  on: noResource,
+  accepts: 'all',
+  readOnly: false,
+  audit: ['MachineId'],
+  async run({ MachineId: id }, call, _, { rows, cloudHsm }) {
+    const stored = await requireMachine(rows, call.account, id);
+    if (stored.value.givenUp !== undefined) return;
+    if (cloudHsm.machines.clientOf(stored.id)?.machineId !== undefined)
+      throw conflict(`The machine ${id} answers, so it is not lost.`);
+    const isThere = ({ machine }: HsmRecord): boolean => machine === id;
+    const changes = [tenantMachineTable.update(stored, { ...stored.value, givenUp: call.time })];
+    for await (const cluster of cloudHsm.clusters.everywhere(`${call.account}/`)) {
+      const { id: clusterId, region, hsms, lost } = cluster.value;
+      const hsm = hsms.find(isThere);
+      if (hsm !== undefined)
+        throw conflict(`The machine has ${hsm.id} of ${clusterId} in ${region}. Give its HSMs up first.`);
+      // An HSM that was deleted earlier would be erased if the machine came back.
+      if (lost?.some(isThere)) changes.push(giveUpHsms(cluster, isThere, call.time, cloudHsm));
+    }
+    await call.commit(joinChanges(changes));
+    await cloudHsm.machines.load(stored.id);
+  },
 });
 
 /** Forgets a machine, and erases nothing there. If it is added again it has the same id, so its backups are found. */
@@ -136,18 +187,13 @@ export const removeHsmMachine = operation('RemoveHsmMachine', {
   readOnly: false,
   audit: ['MachineId'],
   async run({ MachineId: id }, call, _, { rows, cloudHsm: { machines } }) {
-    const stored = await rows.get(tenantMachineTable, `${call.account}/${id}`);
-    if (stored === undefined)
-      throw new ServiceError(
-        'NotFoundException',
-        `The account has no machine ${id}. To list them: lockholm hsm machine list`,
-      );
+    const stored = await requireMachine(rows, call.account, id);
     const isConnected = machines.clientOf(stored.id)?.machineId !== undefined;
     for await (const { value } of scanAll(rows, clusterTable, `${call.account}/`)) {
       // On a machine that is lost, a deletion may never end.
       const hsm = (isConnected ? value.hsms : membersOf(value)).find(({ machine }) => machine === id);
       if (hsm !== undefined)
-        throw conflict(`The machine has ${hsm.id} of ${value.id} in ${value.region}. Delete its HSMs first.`);
+        throw conflict(`The machine has ${hsm.id} of ${value.id} in ${value.region}. Delete its HSMs first. If it is lost for good: lockholm hsm machine give-up ${id}`);
     }
     const ahead = await rows.get(settingTable, hostAheadRow(id));
     await call.commit(

@@ -4,6 +4,7 @@ import { existing } from '../../../platform/service/resolvers.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { operation } from '../cloudhsm.ts';
 import { hasUsableHsm } from '../cluster/describe.ts';
+import { giveUpAdvice } from '../cluster/give-up.ts';
 import { createBackupRow } from '../cluster/new-backup.ts';
 import { type ClusterRecord, type HsmRecord, putHsm } from '../cluster.ts';
 import { invalidRequest, resourceNotFound } from '../errors.ts';
@@ -19,9 +20,9 @@ export const deleteHsm = operation('DeleteHsm', {
   async run(input, call, cluster, parts) {
     const hsm = namedBy(input, cluster.value.hsms);
     const { account, region, id } = cluster.value;
-    if (hsm.state === 'DELETE_IN_PROGRESS') throw invalidRequest(`The HSM ${hsm.id} is being deleted.`);
+    if (hsm.state === 'DELETE_IN_PROGRESS') throw invalidRequest(`The HSM ${hsm.id} is being deleted. ${giveUpAdvice(hsm)}`);
     if (cluster.value.state === 'INITIALIZE_IN_PROGRESS')
-      throw invalidRequest(`The cluster ${id} is being initialized.`);
+      throw invalidRequest(`The cluster ${id} is being initialized. ${giveUpAdvice(hsm)}`);
     const saved = requireDeletable(cluster.value, hsm, parts);
     const last = saved === 'needs-backup' ? createBackupRow(cluster.value, call.time) : undefined;
     const lastBackup = last && { lastBackup: last.backup.id };
@@ -50,29 +51,25 @@ function namedBy({ HsmId, EniId, EniIp }: DeleteHsmRequest, hsms: readonly HsmRe
   return found;
 }
 
-/** A cluster tag whose value names an HSM that may be deleted even if it has the only copy of some keys. */
-const DISCARD_TAG = 'discard-hsm';
-
 /** Returns whether to back up first. Throws CloudHsmInvalidRequestException if the deletion could lose keys. */
 function requireDeletable(
   cluster: ClusterRecord,
   hsm: HsmRecord,
   { host }: CloudHsm,
 ): 'needs-backup' | 'is-saved' {
-  const discarded = cluster.tags.some(({ Key, Value }) => Key === DISCARD_TAG && Value === hsm.id);
   // Every key is stored on all members before it is acknowledged, so any usable one has the keys of a lost one.
   const isServed = hasUsableHsm(cluster, host);
-  const problem = discarded || isServed ? undefined : machineProblem(cluster, hsm, host);
-  if (problem !== undefined) throw invalidRequest(problem);
+  const problem = isServed ? undefined : machineProblem(cluster, hsm, host);
+  if (problem !== undefined) throw invalidRequest(`${problem.replace(/\.?$/, '.')} ${giveUpAdvice(hsm)}`);
   // If the cluster or the HSM never became active, no user keys can be lost.
   if (cluster.state !== 'ACTIVE' || hsm.state !== 'ACTIVE') return 'is-saved';
   if (isServed) return 'needs-backup';
   const state = host.state(hsm.id);
   const status = host.status(hsm.id);
   const nothingNew = status !== undefined && status.saved > 0 && status.saved >= status.changes;
-  if (state === 'zeroized' || nothingNew || discarded) return 'is-saved';
+  if (state === 'zeroized' || nothingNew) return 'is-saved';
   throw invalidRequest(
     `The HSM ${hsm.id} is ${state ?? 'not running'}, so the keys that only it holds cannot be backed up: unlock it ` +
-      `first. To discard them, tag the cluster ${DISCARD_TAG}=${hsm.id} and delete the HSM again.`,
+      `first. To discard them, run: lockholm hsm give-up ${hsm.id} --erase`,
   );
 }

@@ -10,7 +10,8 @@ import { keyTable } from '../../kms/index.ts';
 import { type BackupRecord, hsmBackupTable } from '../backup.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { backUpNow, backupProblem } from '../cluster/back-up-now.ts';
-import { changesOf } from '../cluster/backup-jobs.ts';
+import { changesOf } from '../cluster/changes.ts';
+import type { ClusterImage } from '../images/image.ts';
 import type { ClusterRecord } from '../cluster.ts';
 
 /** The state of one cluster's keys and of its newest backup. */
@@ -20,6 +21,8 @@ export interface SavedCluster extends AccountRegion {
   readonly backup?: { readonly id: string; readonly created: number };
   /** Its HSMs and their backups are on another machine than the server. */
   readonly elsewhere: boolean;
+  /** Why the server's backup does not get the keys from that machine, and what to do. */
+  readonly notSent?: string;
   /** The device that holds its keys, which no backup has. */
   readonly device?: string;
   /** Why the cluster cannot be backed up now, and what to do. */
@@ -48,6 +51,8 @@ export interface MakeOptions {
   /** The id of the only cluster to back up. Default: all active clusters. */
   readonly only?: string;
 }
+
+type Saved = Pick<BackupRecord, 'created' | 'content'>;
 
 /** Limits the key ids in the result of a backup. */
 const MAX_RECORDED = 100;
@@ -83,16 +88,22 @@ export class ClusterBackups {
     return Promise.all(
       clusters.map(async (cluster): Promise<SavedCluster> => {
         const { account, region, id, elsewhere } = cluster;
-        const backup = newest.get(id);
+        const { images } = this.#parts.cloudHsm;
+        const [row, image] = [newest.get(id), elsewhere === undefined ? undefined : images.newestOf(id)];
+        // A backup that was just requested is reported by its own id.
+        const isImageNewer = image !== undefined && made === undefined && image.created > (row?.created ?? 0);
+        const backup = isImageNewer ? { ...image, id: image.backupId } : row;
+        const notSent = elsewhere === undefined || cluster.state !== 'ACTIVE' ? undefined : images.whyNotBackedUp(cluster);
         const problem = made === undefined ? this.#problem(cluster) : made.problems.get(id);
         const changed = await this.#hasChanged(cluster, backup);
-        const missing = made === undefined && !changed ? [] : await this.#keysSince(cluster, backup);
+        const missing = made === undefined && !changed ? [] : await this.keysSince(cluster, backup);
         return {
           account,
           region,
           id,
           ...(backup && { backup: { id: backup.id, created: backup.created } }),
           elsewhere: elsewhere !== undefined,
+          ...(notSent !== undefined && { notSent }),
           ...(problem !== undefined && { problem }),
           ...(cluster.device !== undefined && { device: cluster.device }),
           changed,
@@ -136,7 +147,7 @@ export class ClusterBackups {
       .sort((a, b) => b.created - a.created);
   }
 
-  async #hasChanged({ state, hsms }: ClusterRecord, backup: BackupRecord | undefined): Promise<boolean> {
+  async #hasChanged({ state, hsms }: ClusterRecord, backup: Saved | undefined): Promise<boolean> {
     if (state !== 'ACTIVE') return false;
     const held = backup?.content?.changes ?? {};
     // Each HSM counts only its own changes, so the others cannot answer for one that is unreachable.
@@ -144,8 +155,14 @@ export class ClusterBackups {
     return changes === undefined || Object.entries(changes).some(([id, made]) => made > (held[id] ?? 0));
   }
 
-  /** Returns the ids of KMS keys that were created in the HSMs after the backup started. */
-  async #keysSince(cluster: ClusterRecord, backup: BackupRecord | undefined): Promise<readonly string[]> {
+  /** Returns the ids of the KMS keys that the image may lack. */
+  async keysMissingFrom(cluster: ClusterRecord, image: ClusterImage): Promise<readonly string[]> {
+    const isCurrent = cluster.hsms.length > 0 && !(await this.#hasChanged(cluster, image));
+    return isCurrent ? [] : this.keysSince(cluster, image);
+  }
+
+  /** Returns the ids of KMS keys that were created in the HSMs after the backup started; without a backup, of all. */
+  async keysSince(cluster: ClusterRecord, backup: Saved | undefined): Promise<readonly string[]> {
     const stores = (await this.#parts.keyStores.all(cluster)).filter(
       ({ value }) => value.clusterId === cluster.id,
     );

@@ -1,4 +1,4 @@
-/** Backups of local clusters for a backup of the server. They have no row until a restore uses them. */
+/** Backups of clusters for a backup of the server. They have no row until a restore uses them. */
 
 import { existsSync, rmSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
@@ -9,21 +9,14 @@ import { HsmError } from '../../../hsm/protocol/errors.ts';
 import { hasHsmStore, hsmBackupsPath, IMAGE_BACKUP_ID } from '../../../hsm-host/files.ts';
 import type { RowsChange } from '../../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
-import { type BackupContent, backupRowId, hsmBackupTable, newBackup } from '../backup.ts';
+import { backupRowId, hsmBackupTable, newBackup } from '../backup.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { backupProblem } from '../cluster/back-up-now.ts';
-import { changesOf } from '../cluster/backup-jobs.ts';
+import { changesOf } from '../cluster/changes.ts';
+import type { ClusterImage, ImageRepository } from '../images/image.ts';
 import { restoreHsms } from '../cluster/restore-hsms.ts';
 import type { ClusterRecord } from '../cluster.ts';
 import { newId } from '../ids.ts';
-
-export interface ClusterImage {
-  readonly clusterId: string;
-  readonly backupId: string;
-  /** Milliseconds since the epoch. */
-  readonly created: number;
-  readonly content: BackupContent;
-}
 
 export interface StaleCluster {
   readonly clusterId: string;
@@ -48,6 +41,29 @@ export class ClusterImages {
     this.#data = data;
     this.#scratch = join(hsmBackupsPath(data), IMAGE_BACKUP_ID);
     rmSync(this.#scratch, { force: true });
+  }
+
+  /** Makes clusters on other machines send their images to this repository. */
+  useRepository(repository: ImageRepository): void {
+    this.#parts.images.repository = repository;
+  }
+
+  /**
+   * Returns the newest image of each cluster on other machines, without waiting for any. A cluster keeps its image while
+   * it has no HSM, because that may be the only copy of its keys. `save` must copy the bytes of a new image.
+   */
+  async takeRemote<Saved extends ClusterImage>(
+    known: readonly Saved[],
+    save: (image: ClusterImage, bytes: Buffer) => Promise<Saved>,
+  ): Promise<readonly Saved[]> {
+    const images: Saved[] = [];
+    for await (const { value: cluster } of this.#parts.clusters.everywhere()) {
+      if (cluster.state !== 'ACTIVE' || cluster.elsewhere === undefined) continue;
+      const before = known.find(({ clusterId }) => clusterId === cluster.id);
+      const image = await this.#parts.images.take(cluster, before, save);
+      if (image !== undefined) images.push(image);
+    }
+    return images;
   }
 
   /**

@@ -13,11 +13,13 @@ export interface HsmInventory {
   readonly hsms: readonly { readonly id: string; readonly state: string; readonly isFaulty: boolean }[];
   /** One for each cluster with a device. `state` is `unknown` while none of its HSMs is active. */
   readonly devices: readonly { readonly id: string; readonly state: (typeof deviceStates)[number] }[];
+  /** The active clusters on other machines whose new keys reach no backup, although the server has one. */
+  readonly notBackedUp: readonly string[];
   /** The active clusters. `expires` is when their certificate or that of their CA does, in ms since the epoch. */
   readonly clusters: readonly { readonly id: string; readonly expires: number }[];
 }
 
-export async function hsmInventory({ clusters, host }: CloudHsm): Promise<HsmInventory> {
+export async function hsmInventory({ clusters, host, images }: CloudHsm): Promise<HsmInventory> {
   const all = await Array.fromAsync(clusters.everywhere(), ({ value }) => value);
   return {
     hsms: all.flatMap((cluster) =>
@@ -30,6 +32,10 @@ export async function hsmInventory({ clusters, host }: CloudHsm): Promise<HsmInv
     devices: all
       .filter(({ device, state }) => device !== undefined && state === 'ACTIVE')
       .map((cluster) => ({ id: `${cluster.device} of ${cluster.id}`, state: deviceState(cluster, host) })),
+    notBackedUp: all
+      .filter(({ state, elsewhere, hsms, device }) => state === 'ACTIVE' && elsewhere && hsms.length > 0 && !device)
+      .filter((cluster) => images.repository !== undefined && images.whyNotBackedUp(cluster) !== undefined)
+      .map(({ id }) => id),
     clusters: all
       .filter(({ state }) => state === 'ACTIVE')
       .map((cluster) => ({ id: cluster.id, expires: expiryOfCluster(cluster) })),

@@ -42,8 +42,10 @@ const cluster = structure(
     Hsms: listOf(hsm),
     /** The ids of HSMs that were deleted while their machine could not be reached, and still have their keys. */
     UnerasedHsms: listOf(text),
+    /** Those of them that were given up, and are not erased even if their machine returns. */
+    GivenUpHsms: listOf(text),
   },
-  ['CertificateExpires', 'Device', 'HsmBackupId', 'HsmBackupCreated', 'Problem'],
+  ['CertificateExpires', 'Device', 'NotSent', 'HsmBackupId', 'HsmBackupCreated', 'Problem'],
 );
 const keyStore = structure(
   {
@@ -55,9 +57,11 @@ const keyStore = structure(
     ConnectionState: text,
     /** Whether its KMS keys can be used now. */
     Usable: flag,
+    /** Whether it is connected, but refuses new keys for lack of two active HSMs in different zones. */
+    RefusesNewKeys: flag,
     ...advice,
   },
-  ['ClusterId', 'Problem', 'Command'],
+  ['ClusterId', 'RefusesNewKeys', 'Problem', 'Command'],
 );
 export const hsmStatusMembers = { HsmClusters: listOf(cluster), KeyStores: listOf(keyStore) } as const;
 const hsmStatusShape = structure(hsmStatusMembers);
@@ -97,6 +101,7 @@ const shownCluster = (of: ClusterRecord, parts: CloudHsm) => ({
   ...(of.initialization && { CertificateExpires: new Date(expiryOfCluster(of)).toISOString() }),
   Hsms: of.hsms.map((each) => shownHsm(of, each, parts)),
   UnerasedHsms: of.lost?.map(({ id }) => id) ?? [],
+  GivenUpHsms: of.lost?.flatMap(({ id, givenUp }) => (givenUp === undefined ? [] : id)) ?? [],
 });
 
 function shownHsm(of: ClusterRecord, each: HsmRecord, parts: CloudHsm): ShownHsm {
@@ -112,9 +117,8 @@ function shownHsm(of: ClusterRecord, each: HsmRecord, parts: CloudHsm): ShownHsm
 }
 
 function shownKeyStore(store: KeyStoreRecord, of: ClusterRecord | undefined, parts: CloudHsm): ShownKeyStore {
-  const isServed =
-    of?.hsms.some((each) => isServing(of, each, parts.host) && !parts.host.status(each.id)?.deviceProblem) ??
-    false;
+  const serving = of?.hsms.filter((each) => isServing(of, each, parts.host)) ?? [];
+  const isServed = serving.some(({ id }) => !parts.host.status(id)?.deviceProblem);
   return {
     CustomKeyStoreId: store.id,
     CustomKeyStoreName: store.name,
@@ -124,6 +128,7 @@ function shownKeyStore(store: KeyStoreRecord, of: ClusterRecord | undefined, par
     ConnectionState:
       store.state === 'CONNECTED' && of !== undefined && hasExpired(of) ? 'FAILED' : store.state,
     Usable: store.state === 'CONNECTED' && isServed,
+    RefusesNewKeys: store.state === 'CONNECTED' && new Set(serving.map(({ zone }) => zone)).size < 2,
     ...storeAdvice(store, of, isServed, parts),
   };
 }
@@ -166,7 +171,10 @@ function storeAdvice(
       Command: `aws kms disconnect-custom-key-store --custom-key-store-id ${id} --region ${region}`,
     };
   if (isServed || state === 'DISCONNECTED') return {};
-  const command = of?.hsms.map((each) => hsmCommand(of, each, parts)).find((each) => each !== undefined);
+  const command =
+    of?.hsms.length === 0
+      ? `lockholm key-store restore ${of.id} --region ${region}`
+      : of?.hsms.map((each) => hsmCommand(of, each, parts)).find((each) => each !== undefined);
   return {
     Problem: `No HSM of its cluster is available, so ${state === 'CONNECTED' ? 'its keys cannot be used' : `it stays ${state}`}.`,
     ...(command !== undefined && { Command: command }),

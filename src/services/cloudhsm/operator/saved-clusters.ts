@@ -20,6 +20,8 @@ export const savedClusterMembers = {
   HsmBackupCreated: text,
   /** Its HSMs and their backups are on another machine than the server. */
   Elsewhere: flag,
+  /** Why the server's backup does not get the keys from that machine, and what to do. */
+  NotSent: text,
   /** The device that holds its keys. Backups have only their labels. */
   Device: text,
   /** Why the cluster cannot be backed up, and what to do. */
@@ -32,6 +34,7 @@ export const savedClusterMembers = {
 } as const;
 export const savedClusterShape = structure(savedClusterMembers, [
   'Device',
+  'NotSent',
   'HsmBackupId',
   'HsmBackupCreated',
   'Problem',
@@ -48,6 +51,7 @@ export const shownSavedCluster = (cluster: SavedCluster): ShownSavedCluster => (
     HsmBackupCreated: isoTime(cluster.backup.created),
   }),
   Elsewhere: cluster.elsewhere,
+  ...(cluster.notSent !== undefined && { NotSent: cluster.notSent }),
   ...(cluster.problem !== undefined && { Problem: cluster.problem }),
   ...(cluster.device !== undefined && { Device: cluster.device }),
   Changed: cluster.changed,
