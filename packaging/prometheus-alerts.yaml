@@ -326,6 +326,15 @@ groups:
           summary: An HSM is locked, halted, erased, unreachable, out of disk space or without its device.
           description: Its cluster works as long as another HSM is active. `lockholm status` shows the cause and the command that
             fixes it.
+      - alert: LockholmClusterNotBackedUp
+        expr: lockholm_problem{kind="ClusterNotBackedUp"} == 1
+        for: 60m
+        labels:
+          severity: warning
+        annotations:
+          summary: The keys of an HSM cluster on another machine reach no backup, so they are lost with that machine.
+          description: "`lockholm status` shows the cause, and what the owner of that machine must do. If that is a tenant, inform
+            it."
       - alert: LockholmClusterCertificateExpiring
         expr: lockholm_problem{kind="ClusterCertificateExpiring"} == 1
         for: 10m

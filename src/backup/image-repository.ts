@@ -16,7 +16,9 @@ export function imageRepository(backup: Backup, refusesInOutage: () => boolean):
       return refusesInOutage();
     },
     read: (copy, at, size) =>
-      reads.run(() => backup.read((repository) => readPart(repository, copy, at, size))).catch(() => undefined),
+      reads
+        .run(() => backup.read((repository) => readPart(repository, copy, at, size)))
+        .catch(() => undefined),
     wake: () => backup.wake(),
   };
 }
@@ -24,11 +26,9 @@ export function imageRepository(backup: Backup, refusesInOutage: () => boolean):
 /** Reads the whole copy, because its checksum is at its end. */
 async function readPart(repository: Repository, copy: string, at: number, size: number): Promise<Buffer> {
   const parts: Buffer[] = [];
-  let offset = 0;
-  for await (const chunk of readCopy(repository, copy)) {
+  await readCopy(repository, copy, (chunk, offset) => {
     const part = chunk.subarray(Math.max(0, at - offset), Math.max(0, at + size - offset));
     if (part.length > 0) parts.push(part);
-    offset += chunk.length;
-  }
+  });
   return Buffer.concat(parts);
 }

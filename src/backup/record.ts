@@ -126,7 +126,12 @@ export function withoutPointsBefore(record: BackupRecord, kept: Point): BackupRe
     return [name, { ...images, since: Math.max(images.since, since) }] as const;
   });
   const remoteImages = remote.length > 0 && { remoteImages: Object.fromEntries(remote) };
-  return { ...record, created, firstPoint: kept.number, holds: { ...record.holds, domainKeys, ...remoteImages } };
+  return {
+    ...record,
+    created,
+    firstPoint: kept.number,
+    holds: { ...record.holds, domainKeys, ...remoteImages },
+  };
 }
 
 /** Creates or changes a record, unless it would stay the same. */

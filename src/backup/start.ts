@@ -178,7 +178,8 @@ export async function bindBackup(front: BackupStart) {
     return shared;
   }
   const continuous = path === null ? undefined : await track(path);
-  if (continuous) clusters.useRepository(imageRepository(continuous, () => live.current.backupOutage === 'refuse'));
+  if (continuous)
+    clusters.useRepository(imageRepository(continuous, () => live.current.backupOutage === 'refuse'));
   retention.backupNeeds = () => (continuous ? (continuous.state.newest?.segment ?? 0) : Infinity);
   closing.defer(() => continuous?.stop());
   closing.defer(() => stopping.abort(new Error('the server stopped')));

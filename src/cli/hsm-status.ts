@@ -54,4 +54,8 @@ const NO_NEW_KEYS = 'It CANNOT TAKE NEW KEYS, which needs two active HSMs in dif
 
 const storeText = (store: ShownKeyStore): string =>
   `${store.CustomKeyStoreId} (${store.CustomKeyStoreName}) of ${store.AccountId}, ${store.Region}: ` +
-  [store.ConnectionState, ...(store.Problem === undefined ? [] : [store.Problem]), ...(store.Usable && store.RefusesNewKeys ? [NO_NEW_KEYS] : [])].join('. ');
+  [
+    store.ConnectionState,
+    ...(store.Problem === undefined ? [] : [store.Problem]),
+    ...(store.Usable && store.RefusesNewKeys ? [NO_NEW_KEYS] : []),
+  ].join('. ');

@@ -4,6 +4,8 @@ import { registerCreate } from './key-store/create.ts';
 import { registerDisconnect } from './key-store/disconnect.ts';
 import { registerCreateExternal } from './key-store/external.ts';
 import { registerList } from './key-store/list.ts';
+import { registerRehearse } from './key-store/rehearse.ts';
+import { registerRestore } from './key-store/restore.ts';
 
 export function registerKeyStore(program: Command): void {
   const keyStore = program
@@ -15,4 +17,6 @@ export function registerKeyStore(program: Command): void {
   registerConnect(keyStore);
   registerDisconnect(keyStore);
   registerList(keyStore);
+  registerRehearse(keyStore);
+  registerRestore(keyStore);
 }

@@ -28,8 +28,7 @@ export async function readBackupTarget(data: string): Promise<BackupTarget> {
 
 /** Durably records the target for later starts. */
 export async function writeBackupTarget(data: string, target: BackupTarget): Promise<void> {
-  if (target.kind !== 'none')
-    await replaceFileDurably(pathOf(data), `${PREFIX} ${wordsOf(target)}\n`, 0o600);
+  if (target.kind !== 'none') await replaceFileDurably(pathOf(data), `${PREFIX} ${wordsOf(target)}\n`, 0o600);
 }
 
 function wordsOf(target: BackupTarget): string {

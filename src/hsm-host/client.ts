@@ -1,15 +1,15 @@
 /** A node's connection with one host of HSMs, and the status that the host last reported of each HSM. */
 import type { Socket } from 'node:net';
+import type { TLSSocket } from 'node:tls';
 import { HsmError } from '../hsm/protocol/errors.ts';
 import { HsmLink } from '../hsm/protocol/link.ts';
 import type { Term } from '../platform/database/leader.ts';
 import type { FieldType } from '../wire/codec.ts';
 import { routesOf } from '../wire/link.ts';
 import { type BackupTargetKind, backupTargets } from './backup-target.ts';
-import { HSM_HOST, protocolName } from './preshared-key.ts';
-import type { TLSSocket } from 'node:tls';
 import type { Commits } from './last-commit.ts';
 import { type HsmStatus, leaderMessages, type PeerRoute, toFront, toHost } from './messages.ts';
+import { HSM_HOST, protocolName } from './preshared-key.ts';
 
 type ToHost = typeof toHost;
 export type HostMessageName = keyof ToHost;

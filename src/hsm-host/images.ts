@@ -40,7 +40,8 @@ export class Images {
     const { blob, keys, hostOpens } = await this.#backups.fetch(hsm.link());
     await this.copyToFolder(hsm, blob);
     const sent = target.kind === 'folder' ? Buffer.alloc(0) : blob;
-    const image = target.kind === 'recovery-key' ? await encryptBytesToRecipient(target.recipient, blob) : sent;
+    const image =
+      target.kind === 'recovery-key' ? await encryptBytesToRecipient(target.recipient, blob) : sent;
     this.#unread.set(hsm.id, image);
     return { size: image.length, sha256: hash('sha256', image, 'buffer'), keys, hostOpens };
   }

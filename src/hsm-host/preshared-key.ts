@@ -54,7 +54,8 @@ export const tlsOptionsFor = (kind: HostKind) =>
     minVersion: 'TLSv1.3',
     ciphers: 'TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256',
     ALPNProtocols: [kind.version, kind.earlierVersion].flatMap((version) =>
- version === undefined ? [] : protocolName({ ...kind, version })),
+      version === undefined ? [] : protocolName({ ...kind, version }),
+    ),
   }) satisfies TlsOptions;
 
 const HANDSHAKE_MS = 10_000;

@@ -12,7 +12,7 @@ import { tables } from '../../src/operator/subsystems.ts';
 import type { PipelineCall } from '../../src/platform/api/call.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import type { CloudHsm } from '../../src/services/cloudhsm/cloudhsm.ts';
-import { type ClusterImage, ClusterImages } from '../../src/services/cloudhsm/operator/cluster-images.ts';
+import { type ClusterImage, ClusterImages } from '../../src/services/cloudhsm/index.ts';
 import { temporaryFolder } from '../audit/sample.ts';
 import { row } from '../database/fixtures.ts';
 import { setUp } from './fixture.ts';

@@ -84,7 +84,12 @@ export class ContinuousBackup implements Backup {
       ...(problem !== undefined && { problem }),
       ...(session && { id: session.id }),
       ...(point && {
-        newest: { time: point.time, clusters: point.clusters, staleClusters: point.staleClusters, segment: point.journal.last.first },
+        newest: {
+          time: point.time,
+          clusters: point.clusters,
+          staleClusters: point.staleClusters,
+          segment: point.journal.last.first,
+        },
       }),
       incomplete: session?.writer.incomplete ?? 0,
       ...(session && { volumes: session.volumes.oldest }),

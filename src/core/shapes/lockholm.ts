@@ -123,6 +123,7 @@ export interface AskCustodyResponse {
   readonly Proof: readonly Step[];
   readonly Notes: readonly string[];
   readonly Warnings: readonly string[];
+  readonly Caveats: readonly string[];
   readonly Supposed: readonly string[];
   readonly Diagrams?: readonly Diagram[] | undefined;
 }
@@ -208,6 +209,12 @@ export interface CreateSignInLinkResponse {
   readonly Expiration: number;
 }
 
+export interface DeclareHsmMachineRequest {
+  readonly MachineId: string;
+  readonly Provider: string;
+  readonly Laws?: readonly string[] | undefined;
+}
+
 export interface DescribeCustodyRequest {
   readonly Subject: string;
   readonly WhatIf?: readonly WhatIf[] | undefined;
@@ -244,6 +251,14 @@ export interface DescribeCustodyResponse {
   readonly Notes: readonly string[];
   readonly Declared: readonly string[];
   readonly Exposures: readonly string[];
+}
+
+export interface DescribeKeyBackupRequest {
+  readonly ClusterId?: string | undefined;
+}
+
+export interface DescribeKeyBackupResponse {
+  readonly Problem?: string | undefined;
 }
 
 export interface ExplainCustodyRequest {
@@ -321,6 +336,27 @@ export interface GetCustodianRulesResponse {
   readonly EarlierRules?: readonly string[] | undefined;
 }
 
+export interface GetHsmImageRequest {
+  readonly ClusterId: string;
+  readonly Offset?: number | undefined;
+}
+
+export interface HsmImage {
+  readonly BackupId: string;
+  readonly Created: number;
+  readonly Target: string;
+  readonly Recipient?: string | undefined;
+  readonly Part: Uint8Array;
+  readonly NextOffset?: number | undefined;
+}
+
+export interface GetHsmImageResponse {
+  readonly KeyIds: readonly string[];
+  readonly NewerKeyIds: readonly string[];
+  readonly Image?: HsmImage | undefined;
+  readonly Problem?: string | undefined;
+}
+
 export interface GetLogProofRequest {
   readonly Size: number;
   readonly Index?: number | undefined;
@@ -356,6 +392,14 @@ export interface GetVolumeConnectionResponse {
   readonly PreSharedKey: string;
 }
 
+export interface GiveUpHsmRequest {
+  readonly ClusterId: string;
+  readonly HsmId: string;
+  readonly Erase?: boolean | undefined;
+}
+
+export type GiveUpHsmMachineRequest = AddHsmMachineResponse;
+
 export interface ListCustodyFindingsRequest {
   readonly After?: string | undefined;
 }
@@ -378,6 +422,7 @@ export interface ListCustodyFindingsResponse {
   readonly Findings: readonly Finding[];
   readonly Omitted: readonly OmittedSubject[];
   readonly Warnings: readonly string[];
+  readonly Caveats: readonly string[];
   readonly Next?: string | undefined;
 }
 
@@ -417,6 +462,12 @@ export interface ListEventsResponse {
 
 export type ListHsmMachinesRequest = Readonly<Record<string, never>>;
 
+export interface MachineCluster {
+  readonly Region: string;
+  readonly ClusterId: string;
+  readonly HsmIds: readonly string[];
+}
+
 export interface HsmMachine {
   readonly MachineId: string;
   readonly Address: string;
@@ -427,6 +478,9 @@ export interface HsmMachine {
   readonly OnServer: boolean;
   readonly Connected: boolean;
   readonly Problem?: string | undefined;
+  readonly Provider?: string | undefined;
+  readonly GivenUp?: number | undefined;
+  readonly Clusters?: readonly MachineCluster[] | undefined;
 }
 
 export interface ListHsmMachinesResponse {
@@ -556,6 +610,16 @@ export interface ReportCustodyResponse {
   readonly Next?: string | undefined;
   readonly Statement?: string | undefined;
   readonly Signature?: string | undefined;
+}
+
+export interface RestoreHsmRequest {
+  readonly ClusterId: string;
+  readonly AvailabilityZone: string;
+  readonly BackupId: string;
+}
+
+export interface RestoreHsmResponse {
+  readonly HsmId: string;
 }
 
 export interface RevokeVolumeConnectionRequest {
@@ -738,6 +802,7 @@ const askCustodyResponse: StructureShape = {
     Proof: steps,
     Notes: texts,
     Warnings: texts,
+    Caveats: texts,
     Supposed: texts,
     Diagrams: diagrams,
   },
@@ -754,6 +819,7 @@ const askCustodyResponse: StructureShape = {
     'Steps',
     'Proof',
     'Notes',
+    'Caveats',
     'Warnings',
     'Supposed',
   ],
@@ -879,6 +945,16 @@ const createSignInLinkResponse: StructureShape = {
   required: ['Url', 'Expiration'],
 };
 
+const lawName: Shape = { type: 'string', min: 1, max: 64 };
+
+const lawNames: Shape = { type: 'list', member: lawName, max: 8 };
+
+const declareHsmMachineRequest: StructureShape = {
+  type: 'structure',
+  members: { MachineId: machineId, Provider: hostName, Laws: lawNames },
+  required: ['MachineId', 'Provider'],
+};
+
 const describeCustodyRequest: StructureShape = {
   type: 'structure',
   members: { Subject: name, WhatIf: whatIfs, Stopped: flag },
@@ -933,6 +1009,20 @@ const describeCustodyResponse: StructureShape = {
   required: ['Subject', 'Time', 'Supposed', 'Readers', 'Warnings', 'Notes', 'Declared', 'Exposures'],
 };
 
+const hsmResourceId: Shape = { type: 'string', max: 32, pattern: '^[a-z]+-[2-7a-zA-Z]{11,16}$' };
+
+const describeKeyBackupRequest: StructureShape = {
+  type: 'structure',
+  members: { ClusterId: hsmResourceId },
+  required: [],
+};
+
+const describeKeyBackupResponse: StructureShape = {
+  type: 'structure',
+  members: { Problem: text },
+  required: [],
+};
+
 const explainCustodyRequest: StructureShape = {
   type: 'structure',
   members: { Subject: name, Actor: name, Question: question, Stopped: flag },
@@ -960,10 +1050,6 @@ const explainCustodyResponse: StructureShape = {
   },
   required: ['Subject', 'Stopped', 'Cell', 'Answer', 'InFull', 'Paths'],
 };
-
-const lawName: Shape = { type: 'string', min: 1, max: 64 };
-
-const lawNames: Shape = { type: 'list', member: lawName, max: 8 };
 
 const accountLaws: StructureShape = { type: 'structure', members: { Laws: lawNames }, required: ['Laws'] };
 
@@ -1023,6 +1109,35 @@ const getCustodianRulesResponse: StructureShape = {
   required: [],
 };
 
+const hsmImageOffset: Shape = { type: 'integer', min: 0 };
+
+const getHsmImageRequest: StructureShape = {
+  type: 'structure',
+  members: { ClusterId: hsmResourceId, Offset: hsmImageOffset },
+  required: ['ClusterId'],
+};
+
+const hsmImagePart: Shape = { type: 'blob' };
+
+const hsmImage: StructureShape = {
+  type: 'structure',
+  members: {
+    BackupId: hsmResourceId,
+    Created: time,
+    Target: text,
+    Recipient: text,
+    Part: hsmImagePart,
+    NextOffset: hsmImageOffset,
+  },
+  required: ['BackupId', 'Created', 'Target', 'Part'],
+};
+
+const getHsmImageResponse: StructureShape = {
+  type: 'structure',
+  members: { KeyIds: texts, NewerKeyIds: texts, Image: hsmImage, Problem: text },
+  required: ['KeyIds', 'NewerKeyIds'],
+};
+
 const getLogProofRequest: StructureShape = {
   type: 'structure',
   members: { Size: logIndex, Index: logIndex, OldSize: logIndex },
@@ -1069,6 +1184,12 @@ const getVolumeConnectionResponse: StructureShape = {
   required: ['Port', 'ExportName', 'Identity', 'PreSharedKey'],
 };
 
+const giveUpHsmRequest: StructureShape = {
+  type: 'structure',
+  members: { ClusterId: hsmResourceId, HsmId: hsmResourceId, Erase: flag },
+  required: ['ClusterId', 'HsmId'],
+};
+
 const listCustodyFindingsRequest: StructureShape = {
   type: 'structure',
   members: { After: name },
@@ -1100,9 +1221,10 @@ const listCustodyFindingsResponse: StructureShape = {
     Findings: findings,
     Omitted: omittedSubjects,
     Warnings: texts,
+    Caveats: texts,
     Next: text,
   },
-  required: ['Subjects', 'Findings', 'Omitted', 'Warnings'],
+  required: ['Subjects', 'Findings', 'Omitted', 'Caveats', 'Warnings'],
 };
 
 const eventLimit: Shape = { type: 'integer', min: 1, max: 1000 };
@@ -1165,6 +1287,16 @@ const listEventsResponse: StructureShape = {
   required: ['Events', 'FollowToken'],
 };
 
+const machineHsmIds: Shape = { type: 'list', member: hsmResourceId };
+
+const machineCluster: StructureShape = {
+  type: 'structure',
+  members: { Region: text, ClusterId: hsmResourceId, HsmIds: machineHsmIds },
+  required: ['Region', 'ClusterId', 'HsmIds'],
+};
+
+const machineClusters: Shape = { type: 'list', member: machineCluster };
+
 const hsmMachine: StructureShape = {
   type: 'structure',
   members: {
@@ -1177,6 +1309,9 @@ const hsmMachine: StructureShape = {
     OnServer: flag,
     Connected: flag,
     Problem: text,
+    Provider: hostName,
+    GivenUp: time,
+    Clusters: machineClusters,
   },
   required: ['MachineId', 'Address', 'Port', 'Zones', 'AddedBy', 'Added', 'OnServer', 'Connected'],
 };
@@ -1365,6 +1500,18 @@ const reportCustodyResponse: StructureShape = {
   required: ['Report'],
 };
 
+const restoreHsmRequest: StructureShape = {
+  type: 'structure',
+  members: { ClusterId: hsmResourceId, AvailabilityZone: machineZone, BackupId: hsmResourceId },
+  required: ['ClusterId', 'AvailabilityZone', 'BackupId'],
+};
+
+const restoreHsmResponse: StructureShape = {
+  type: 'structure',
+  members: { HsmId: hsmResourceId },
+  required: ['HsmId'],
+};
+
 const revokeVolumeConnectionRequest: StructureShape = {
   type: 'structure',
   members: { VolumeId: connectionName, Principal: ageRecipient },
@@ -1399,10 +1546,16 @@ export const operations = {
     getCustodianRulesRequest,
     createSignInLinkResponse,
   ),
+  DeclareHsmMachine: op<DeclareHsmMachineRequest, void>('DeclareHsmMachine', declareHsmMachineRequest, null),
   DescribeCustody: op<DescribeCustodyRequest, DescribeCustodyResponse>(
     'DescribeCustody',
     describeCustodyRequest,
     describeCustodyResponse,
+  ),
+  DescribeKeyBackup: op<DescribeKeyBackupRequest, DescribeKeyBackupResponse>(
+    'DescribeKeyBackup',
+    describeKeyBackupRequest,
+    describeKeyBackupResponse,
   ),
   EndConsoleSession: op<GetCustodianRulesRequest, void>('EndConsoleSession', getCustodianRulesRequest, null),
   ExplainCustody: op<ExplainCustodyRequest, ExplainCustodyResponse>(
@@ -1430,6 +1583,11 @@ export const operations = {
     getCustodianRulesRequest,
     getCustodianRulesResponse,
   ),
+  GetHsmImage: op<GetHsmImageRequest, GetHsmImageResponse>(
+    'GetHsmImage',
+    getHsmImageRequest,
+    getHsmImageResponse,
+  ),
   GetLogProof: op<GetLogProofRequest, GetLogProofResponse>(
     'GetLogProof',
     getLogProofRequest,
@@ -1445,6 +1603,8 @@ export const operations = {
     getVolumeConnectionRequest,
     getVolumeConnectionResponse,
   ),
+  GiveUpHsm: op<GiveUpHsmRequest, void>('GiveUpHsm', giveUpHsmRequest, null),
+  GiveUpHsmMachine: op<GiveUpHsmMachineRequest, void>('GiveUpHsmMachine', addHsmMachineResponse, null),
   ListCustodyFindings: op<ListCustodyFindingsRequest, ListCustodyFindingsResponse>(
     'ListCustodyFindings',
     listCustodyFindingsRequest,
@@ -1489,6 +1649,7 @@ export const operations = {
     reportCustodyRequest,
     reportCustodyResponse,
   ),
+  RestoreHsm: op<RestoreHsmRequest, RestoreHsmResponse>('RestoreHsm', restoreHsmRequest, restoreHsmResponse),
   RevokeVolumeConnection: op<RevokeVolumeConnectionRequest, RevokeVolumeConnectionResponse>(
     'RevokeVolumeConnection',
     revokeVolumeConnectionRequest,

@@ -88,7 +88,8 @@ function openLocked(
 }
 
 /** Returns the key of a backup. Throws `wrong-credential` for a wrong code, and `untrusted` for an altered header. */
-export const openBackupKey = (header: BackupHeader, code: string): KeyObject => openHeader(header, keyOf(code));
+export const openBackupKey = (header: BackupHeader, code: string): KeyObject =>
+  openHeader(header, keyOf(code));
 
 function openHeader(header: BackupHeader, unlockKey: KeyObject): KeyObject {
   const key = openAny(header.wraps, unlockKey);

@@ -73,7 +73,15 @@ export {
 } from './cluster.ts';
 export { Clusters } from './clusters.ts';
 export { clusterIdIn } from './ids.ts';
-export { isTenantMachine, type TenantMachine, tenantMachineTable } from './machines/machine.ts';
+export type { ClusterImage, ImageRepository, StoredImage } from './images/image.ts';
+export { declareHsmMachine } from './machines/declare.ts';
+export {
+  isTenantMachine,
+  type MachineProvider,
+  presentProvider,
+  type TenantMachine,
+  tenantMachineTable,
+} from './machines/machine.ts';
 export {
   addHsmMachine,
   giveUpHsmMachine,
@@ -81,9 +89,8 @@ export {
   type MachineParts,
   removeHsmMachine,
 } from './machines/operations.ts';
-export type { SavedCluster } from './operator/cluster-backups.ts';
-export type { ClusterImage, ImageRepository, StoredImage } from './images/image.ts';
 export { describeKeyBackup, getHsmImage, giveUpHsm, restoreHsm } from './machines/recovery.ts';
+export type { SavedCluster } from './operator/cluster-backups.ts';
 export type { ClusterImages, StaleCluster } from './operator/cluster-images.ts';
 export { deviceStates } from './operator/hsm-inventory.ts';
 export { type HsmStatus, hsmStatus, hsmStatusMembers } from './operator/hsm-status.ts';

@@ -51,7 +51,8 @@ export const cloudHsmProblems: Problems<Awaited<ReturnType<typeof startCloudHsm>
     ClusterNotBackedUp: {
       level: 'warning',
       minutes: 60,
-      summary: 'The keys of an HSM cluster on another machine reach no backup, so they are lost with that machine.',
+      summary:
+        'The keys of an HSM cluster on another machine reach no backup, so they are lost with that machine.',
       advice:
         '`lockholm status` shows the cause, and what the owner of that machine must do. If that is a tenant, inform it.',
       detect: (_, inventory) => listed(inventory?.notBackedUp),

@@ -4,6 +4,7 @@ import type { Clock } from '../../core/clock.ts';
 import { repeat } from '../../core/repeat.ts';
 import type { HsmHosts } from '../../hsm-host/hosts.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
+import { settingTable } from '../../platform/database/table.ts';
 import type { EventsOf } from '../../platform/service/events.ts';
 import { handlersOf } from '../../platform/service/jobs.ts';
 import type { Platform, ServiceSettings } from '../../platform/service/platform.ts';
@@ -19,7 +20,6 @@ import { ClusterDirectory } from './directory.ts';
 import type { ClusterEventName } from './events.ts';
 import { RemoteImages } from './images/remote-images.ts';
 import { MachineConnections } from './machines/connections.ts';
-import { settingTable } from '../../platform/database/table.ts';
 import { GIVEN_UP_HOSTS, tenantMachineTable } from './machines/machine.ts';
 import { ClusterBackups } from './operator/cluster-backups.ts';
 import { ClusterImages } from './operator/cluster-images.ts';
@@ -97,7 +97,9 @@ async function followMachines(platform: Platform): Promise<MachineConnections> {
     changes === 'unknown' ? machines.load() : Promise.all(changes.map(({ id }) => machines.load(id))),
   );
   platform.feed.watch(settingTable, (changes) =>
-    changes === 'unknown' || changes.some(({ id }) => id.startsWith(GIVEN_UP_HOSTS)) ? machines.load() : undefined,
+    changes === 'unknown' || changes.some(({ id }) => id.startsWith(GIVEN_UP_HOSTS))
+      ? machines.load()
+      : undefined,
   );
   await machines.load();
   platform.closing.defer(repeat(ALLOW_LIST_MS, () => machines.refresh()));

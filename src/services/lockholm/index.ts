@@ -7,7 +7,18 @@ import { ConsoleSessions } from '../../platform/auth/console-sessions.ts';
 import { defineService } from '../../platform/service/definition.ts';
 import type { Platform } from '../../platform/service/platform.ts';
 import { noResource } from '../../platform/service/resolvers.ts';
-import { describeKeyBackup, getHsmImage, giveUpHsm, giveUpHsmMachine, restoreHsm, addHsmMachine, cloudHsmService, listHsmMachines, removeHsmMachine } from '../cloudhsm/index.ts';
+import {
+  addHsmMachine,
+  cloudHsmService,
+  declareHsmMachine,
+  describeKeyBackup,
+  getHsmImage,
+  giveUpHsm,
+  giveUpHsmMachine,
+  listHsmMachines,
+  removeHsmMachine,
+  restoreHsm,
+} from '../cloudhsm/index.ts';
 import { cloudTrailService } from '../cloudtrail/index.ts';
 import { ec2Service, getVolumeConnection, revokeVolumeConnection } from '../ec2/index.ts';
 import { getAccountLaw, putAccountLaw } from './account-law.ts';
@@ -96,6 +107,7 @@ export const lockholmService = defineService<Parts, Parts, keyof typeof model.op
     getVolumeConnection,
     revokeVolumeConnection,
     addHsmMachine,
+    declareHsmMachine,
     listHsmMachines,
     removeHsmMachine,
     giveUpHsmMachine,
@@ -134,6 +146,7 @@ export const lockholmService = defineService<Parts, Parts, keyof typeof model.op
     RevokeVolumeConnection: 'none',
     // A machine gets the keys of a cluster only if an administrator of its HSMs activates or approves one there.
     AddHsmMachine: 'none',
+    DeclareHsmMachine: 'none',
     ListHsmMachines: 'none',
     RemoveHsmMachine: 'none',
     GiveUpHsmMachine: 'none',
@@ -154,7 +167,12 @@ export const lockholmService = defineService<Parts, Parts, keyof typeof model.op
     ExplainCustody: 'none',
     ReportCustody: 'none',
   },
-  atLimit: { GetVolumeConnection: 'allowed', PutRootRecipient: 'overdraft', GiveUpHsm: 'allowed', GiveUpHsmMachine: 'allowed' },
+  atLimit: {
+    GetVolumeConnection: 'allowed',
+    PutRootRecipient: 'overdraft',
+    GiveUpHsm: 'allowed',
+    GiveUpHsmMachine: 'allowed',
+  },
   // The console checks no proofs. The others would give a new link, a volume's content, or the next root access key.
   inConsole: [
     ...['RedeemSignInLink', 'EndConsoleSession'],

@@ -78,7 +78,8 @@ export async function makeBackup(timer: BackupTimer, parts: CloudHsm, leaving?: 
 async function copyFiles(stored: StoredBackup, source: BackupSource, parts: CloudHsm): Promise<void> {
   const { account, id: backupId, elsewhere } = stored.value;
   const original = (await parts.backups.get({ account, region: source.region }, source.backupId))?.value;
-  const isLost = elsewhere !== undefined && remoteCopiesOf(stored.value).every((id) => parts.host.givenUp.has(id));
+  const isLost =
+    elsewhere !== undefined && remoteCopiesOf(stored.value).every((id) => parts.host.givenUp.has(id));
   if (original?.content === undefined || original.state === 'DELETED' || isLost)
     return erase(stored, parts.clock.now(), parts);
   const machines = [...(elsewhere === undefined ? [undefined] : []), ...remoteCopiesOf(stored.value)];

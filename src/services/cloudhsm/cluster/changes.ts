@@ -20,4 +20,3 @@ export async function changesOf(
   });
   return Object.fromEntries(await Promise.all(counted));
 }
-

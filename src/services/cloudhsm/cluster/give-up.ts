@@ -36,4 +36,5 @@ export function giveUpHsms(
 }
 
 /** Returns the advice for an HSM that cannot be deleted in the usual way. */
-export const giveUpAdvice = ({ id }: HsmRecord): string => `If it is lost for good: lockholm hsm give-up ${id}`;
+export const giveUpAdvice = ({ id }: HsmRecord): string =>
+  `If it is lost for good: lockholm hsm give-up ${id}`;

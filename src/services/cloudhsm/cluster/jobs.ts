@@ -98,7 +98,9 @@ export async function removeHsm(timer: HsmTimer, parts: CloudHsm): Promise<void>
 /** Erases one lost HSM whose machine is back, if there is any. Returns whether it did. */
 export async function eraseLostHsm(stored: StoredCluster, { host, events }: CloudHsm): Promise<boolean> {
   const { value: cluster } = stored;
-  const hsm = cluster.lost?.find((each) => each.givenUp === undefined && machineProblem(cluster, each, host) === undefined);
+  const hsm = cluster.lost?.find(
+    (each) => each.givenUp === undefined && machineProblem(cluster, each, host) === undefined,
+  );
   if (hsm === undefined) return false;
   await host.callAt(locationOf(cluster, hsm), 'remove', { hsmId: hsm.id });
   const lost = cluster.lost?.filter((each) => each !== hsm) ?? [];
@@ -118,7 +120,12 @@ async function findDeleted(timer: HsmTimer, parts: CloudHsm): Promise<FoundHsm |
 }
 
 /** A cluster that is not active yet has its key in this HSM only, so without the HSM it is uninitialized again. */
-export function withoutHsm(cluster: ClusterRecord, hsm: HsmRecord, now: number, isLost: boolean): ClusterRecord {
+export function withoutHsm(
+  cluster: ClusterRecord,
+  hsm: HsmRecord,
+  now: number,
+  isLost: boolean,
+): ClusterRecord {
   const hsms = cluster.hsms.filter(({ id }) => id !== hsm.id);
   const isInactive = cluster.state !== 'ACTIVE';
   const { csr: _csr, ...kept } = cluster;

@@ -9,11 +9,11 @@
  */
 import { hash } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
+import type { Clock } from '../../../core/clock.ts';
 import { ServiceError } from '../../../core/errors.ts';
 import { MIB } from '../../../core/lru-cache.ts';
 import { TokenBucket } from '../../../core/token-bucket.ts';
 import { HsmError } from '../../../hsm/protocol/errors.ts';
-import type { Clock } from '../../../core/clock.ts';
 import { PART } from '../../../hsm-host/backup-files.ts';
 import type { HsmHosts } from '../../../hsm-host/hosts.ts';
 import { changesOf } from '../cluster/changes.ts';
@@ -39,8 +39,8 @@ interface Fetched {
 }
 
 interface Parts {
- readonly host: HsmHosts;
- readonly clock: Clock;
+  readonly host: HsmHosts;
+  readonly clock: Clock;
 }
 
 export class RemoteImages {
@@ -132,10 +132,12 @@ export class RemoteImages {
     const { id, account, state, hsms } = cluster;
     const { host } = this.#parts;
     if (state !== 'ACTIVE') this.#fetched.delete(id);
-    if (state !== 'ACTIVE' || this.repository === undefined || !host.isLeading || this.#fetching.has(id)) return;
+    if (state !== 'ACTIVE' || this.repository === undefined || !host.isLeading || this.#fetching.has(id))
+      return;
     const sources = this.#sourcesOf(cluster);
     const changes = Object.fromEntries(hsms.map((hsm) => [hsm.id, host.status(hsm.id)?.changes ?? 0]));
-    const last = this.#fetched.get(id)?.image ?? (this.#taken.has(id) ? this.#taken.get(id) : this.newestOf(id));
+    const last =
+      this.#fetched.get(id)?.image ?? (this.#taken.has(id) ? this.#taken.get(id) : this.newestOf(id));
     const hasSameTarget = ({ remote }: Source): boolean =>
       remote.target === last?.remote?.target && remote.recipient === last.remote.recipient;
     const isCurrent = last !== undefined && hasChanges(last, changes) && sources.some(hasSameTarget);
@@ -177,7 +179,13 @@ export class RemoteImages {
       try {
         ration.spend(MIN_COST, performance.now());
         const { bytes, content } = await this.#fetch(hsmId, ration);
-        const image = { clusterId, backupId: newId('backup'), created, content: { ...content, changes }, remote };
+        const image = {
+          clusterId,
+          backupId: newId('backup'),
+          created,
+          content: { ...content, changes },
+          remote,
+        };
         this.#fetched.set(clusterId, { image, bytes });
         this.#failures.delete(clusterId);
         return this.repository?.wake();

@@ -56,7 +56,7 @@ export class MachineConnections {
         for await (const { id, value } of scanAll(rows, tenantMachineTable, prefix)) {
           // A removed machine can be added again.
           if (value.givenUp === undefined) hsmHost.givenUp.delete(value.id);
- else hsmHost.givenUp.add(value.id);
+          else hsmHost.givenUp.add(value.id);
           if (value.givenUp !== undefined) continue;
           gone.delete(id);
           this.#put(id, value, isAllowedAddress(value.host, allowList));

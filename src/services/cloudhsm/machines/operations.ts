@@ -14,12 +14,14 @@ import type { CloudHsm } from '../cloudhsm.ts';
 import { giveUpHsms } from '../cluster/give-up.ts';
 import { type ClusterRecord, clusterTable, type HsmRecord, membersOf } from '../cluster.ts';
 import { hsmLimitTable } from '../clusters.ts';
+import type { ClusterBackups } from '../operator/cluster-backups.ts';
 import type { MachineConnections } from './connections.ts';
 import {
   bindingOf,
   isAllowedAddress,
   isCanonicalAddress,
   notAllowed,
+  presentProvider,
   type TenantMachine,
   tenantMachineId,
   tenantMachineTable,
@@ -28,7 +30,10 @@ import {
 export interface MachineParts {
   readonly rows: Rows;
   readonly engine: Engine;
-  readonly cloudHsm: CloudHsm & { readonly machines: MachineConnections };
+  readonly cloudHsm: CloudHsm & {
+    readonly machines: MachineConnections;
+    readonly clusterBackups: ClusterBackups;
+  };
 }
 
 const MAX_MACHINES = 6;
@@ -129,6 +134,7 @@ export const listHsmMachines = operation('ListHsmMachines', {
         AddedBy: value.addedBy,
         Added: value.added,
         OnServer: value.wasOnServer,
+        Provider: presentProvider(value)?.name,
         Connected: client?.machineId !== undefined,
         ...(client?.problem !== undefined && { Problem: client.problem }),
         ...(value.givenUp !== undefined && { GivenUp: value.givenUp }),
@@ -193,7 +199,9 @@ export const removeHsmMachine = operation('RemoveHsmMachine', {
       // On a machine that is lost, a deletion may never end.
       const hsm = (isConnected ? value.hsms : membersOf(value)).find(({ machine }) => machine === id);
       if (hsm !== undefined)
-        throw conflict(`The machine has ${hsm.id} of ${value.id} in ${value.region}. Delete its HSMs first. If it is lost for good: lockholm hsm machine give-up ${id}`);
+        throw conflict(
+          `The machine has ${hsm.id} of ${value.id} in ${value.region}. Delete its HSMs first. If it is lost for good: lockholm hsm machine give-up ${id}`,
+        );
     }
     const ahead = await rows.get(settingTable, hostAheadRow(id));
     await call.commit(

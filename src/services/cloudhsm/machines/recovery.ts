@@ -19,21 +19,16 @@ import { requireCluster } from '../clusters.ts';
 import { invalidRequest, resourceNotFound } from '../errors.ts';
 import type { StoredImage } from '../images/image.ts';
 import { addHsm } from '../operations/create-hsm.ts';
-import type { ClusterBackups } from '../operator/cluster-backups.ts';
 import { clusterResource } from '../resources.ts';
 import { machineProblem, requireBackupAt } from '../rules/machine.ts';
 import type { MachineParts } from './operations.ts';
 
-type Parts = Pick<MachineParts, 'rows'> & {
-  readonly cloudHsm: CloudHsm & { readonly clusterBackups: ClusterBackups };
-};
-
-const operation = operationsOf<typeof model, Parts>();
+const operation = operationsOf<typeof model, MachineParts>();
 const PAGE = 4 * 1024 * 1024;
 
 /** These operations do what a call of CloudHSM does, so a policy that denies that call must stop them too. */
 const onCluster =
-  (alsoNeeds: string): Resolver<{ readonly ClusterId: string }, StoredCluster, Parts> =>
+  (alsoNeeds: string): Resolver<{ readonly ClusterId: string }, StoredCluster, MachineParts> =>
   async (...given) => {
     const { resolved, targets } = await existing(clusterResource, 'ClusterId')(...given);
     return { resolved, targets: [...targets, ...targets.map((each) => ({ ...each, action: alsoNeeds }))] };
@@ -160,11 +155,14 @@ export const restoreHsm = operation('RestoreHsm', {
   async run({ AvailabilityZone, BackupId: id }, call, stored, { cloudHsm: parts }) {
     const { value: cluster } = stored;
     if (cluster.state !== 'ACTIVE' || cluster.hsms.length > 0)
-      throw invalidRequest(`The cluster ${cluster.id} has HSMs or was never activated, so it is not restored.`);
+      throw invalidRequest(
+        `The cluster ${cluster.id} has HSMs or was never activated, so it is not restored.`,
+      );
     const image = parts.images.newestOf(cluster.id);
     const row = await parts.backups.get(cluster, id);
     const provide = async (location: Location, placed: ClusterRecord): Promise<RowsChange> => {
-      if (image?.backupId === id && image.remote?.target === 'server') await sendImage(image, location, parts);
+      if (image?.backupId === id && image.remote?.target === 'server')
+        await sendImage(image, location, parts);
       if (image?.backupId === id && row === undefined) return adoptImage(image, location, placed, parts);
       if (requireReady(requireBackup(row, id)).clusterId !== cluster.id)
         throw invalidRequest(`The backup ${id} is of another cluster.`);
@@ -195,7 +193,10 @@ async function adoptImage(
 async function sendImage(image: StoredImage, location: Location, { host, images }: CloudHsm): Promise<void> {
   if (host.find(location)?.backupTarget.kind !== 'server')
     throw invalidRequest('The machine of this zone must run lockholm hsm host with --backup-to-server.');
-  const { backupId, content: { size } } = image;
+  const {
+    backupId,
+    content: { size },
+  } = image;
   const whole = await readImage(image, 0, size, images);
   for (let offset = 0; offset < size; offset += PART) {
     const part = whole.subarray(offset, offset + PART);

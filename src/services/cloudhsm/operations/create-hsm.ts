@@ -6,7 +6,13 @@ import { existing } from '../../../platform/service/resolvers.ts';
 import type { CloudHsm, CloudHsmCall } from '../cloudhsm.ts';
 import { operation } from '../cloudhsm.ts';
 import { describeHsm } from '../cluster/describe.ts';
-import { type ClusterRecord, type HsmRecord, hasHadHsms, replaceCluster, type StoredCluster } from '../cluster.ts';
+import {
+  type ClusterRecord,
+  type HsmRecord,
+  hasHadHsms,
+  replaceCluster,
+  type StoredCluster,
+} from '../cluster.ts';
 import { invalidRequest } from '../errors.ts';
 import { networkId, newId } from '../ids.ts';
 import { clusterResource } from '../resources.ts';
@@ -38,38 +44,42 @@ export async function addHsm(
   parts: CloudHsm,
   backup?: ChosenBackup,
 ): Promise<Hsm> {
-    const { value } = cluster;
-    if (!Object.hasOwn(value.subnets, AvailabilityZone))
-      throw invalidRequest(
-        `The cluster ${value.id} has no subnet in ${AvailabilityZone}; it has them in ` +
-          `${Object.keys(value.subnets).join(', ')}.`,
-      );
-    const begin = backup ? ({ beginning: 'restore', backupId: backup.id } as const) : await bootstrapOf(value, parts);
-    const isFirst = begin.beginning === 'first' || !hasHadHsms(value);
-    const { placed, machine, host, change } = await placeHsm(value, AvailabilityZone, isFirst, parts);
-    const location = { account: value.account, machine };
-    const copy =
-      begin.backupId === undefined ? {} : await (backup?.provide(location, placed) ?? requireBackupAt(location, placed, begin.backupId, parts));
-    const counted = await parts.clusters.counted(call);
-    if (counted.hsms >= MAX_HSMS)
-      throw invalidRequest(`There are ${MAX_HSMS} HSMs in this account and Region, which is the limit.`);
-    const id = newId('hsm');
-    const taken = await allocateAddress(id, IpAddress, host, parts);
-    const hsm = {
-      id,
-      zone: AvailabilityZone,
-      eniId: networkId('eni', id),
-      address: taken.address,
-      ...(machine !== undefined && { machine }),
-      state: 'CREATE_IN_PROGRESS',
-      ...begin,
-      created: call.time,
-    } as const;
-    call.record.responseElements = { hsmId: id };
-    const put = replaceCluster(cluster, { ...placed, hsms: [...value.hsms, hsm] });
-    await call.commit(joinChanges(put, change, counted.change, taken.change, copy));
-    parts.reconcile(cluster.id);
-    return describeHsm(placed, hsm, parts.host);
+  const { value } = cluster;
+  if (!Object.hasOwn(value.subnets, AvailabilityZone))
+    throw invalidRequest(
+      `The cluster ${value.id} has no subnet in ${AvailabilityZone}; it has them in ` +
+        `${Object.keys(value.subnets).join(', ')}.`,
+    );
+  const begin = backup
+    ? ({ beginning: 'restore', backupId: backup.id } as const)
+    : await bootstrapOf(value, parts);
+  const isFirst = begin.beginning === 'first' || !hasHadHsms(value);
+  const { placed, machine, host, change } = await placeHsm(value, AvailabilityZone, isFirst, parts);
+  const location = { account: value.account, machine };
+  const copy =
+    begin.backupId === undefined
+      ? {}
+      : await (backup?.provide(location, placed) ?? requireBackupAt(location, placed, begin.backupId, parts));
+  const counted = await parts.clusters.counted(call);
+  if (counted.hsms >= MAX_HSMS)
+    throw invalidRequest(`There are ${MAX_HSMS} HSMs in this account and Region, which is the limit.`);
+  const id = newId('hsm');
+  const taken = await allocateAddress(id, IpAddress, host, parts);
+  const hsm = {
+    id,
+    zone: AvailabilityZone,
+    eniId: networkId('eni', id),
+    address: taken.address,
+    ...(machine !== undefined && { machine }),
+    state: 'CREATE_IN_PROGRESS',
+    ...begin,
+    created: call.time,
+  } as const;
+  call.record.responseElements = { hsmId: id };
+  const put = replaceCluster(cluster, { ...placed, hsms: [...value.hsms, hsm] });
+  await call.commit(joinChanges(put, change, counted.change, taken.change, copy));
+  parts.reconcile(cluster.id);
+  return describeHsm(placed, hsm, parts.host);
 }
 
 /** How a new HSM gets its keys: it creates the cluster's key, restores a backup, or gets the keys of the other HSMs. */

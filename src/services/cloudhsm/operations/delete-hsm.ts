@@ -20,7 +20,8 @@ export const deleteHsm = operation('DeleteHsm', {
   async run(input, call, cluster, parts) {
     const hsm = namedBy(input, cluster.value.hsms);
     const { account, region, id } = cluster.value;
-    if (hsm.state === 'DELETE_IN_PROGRESS') throw invalidRequest(`The HSM ${hsm.id} is being deleted. ${giveUpAdvice(hsm)}`);
+    if (hsm.state === 'DELETE_IN_PROGRESS')
+      throw invalidRequest(`The HSM ${hsm.id} is being deleted. ${giveUpAdvice(hsm)}`);
     if (cluster.value.state === 'INITIALIZE_IN_PROGRESS')
       throw invalidRequest(`The cluster ${id} is being initialized. ${giveUpAdvice(hsm)}`);
     const saved = requireDeletable(cluster.value, hsm, parts);

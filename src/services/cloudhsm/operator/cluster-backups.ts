@@ -11,8 +11,8 @@ import { type BackupRecord, hsmBackupTable } from '../backup.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { backUpNow, backupProblem } from '../cluster/back-up-now.ts';
 import { changesOf } from '../cluster/changes.ts';
-import type { ClusterImage } from '../images/image.ts';
 import type { ClusterRecord } from '../cluster.ts';
+import type { ClusterImage } from '../images/image.ts';
 
 /** The state of one cluster's keys and of its newest backup. */
 export interface SavedCluster extends AccountRegion {
@@ -93,7 +93,8 @@ export class ClusterBackups {
         // A backup that was just requested is reported by its own id.
         const isImageNewer = image !== undefined && made === undefined && image.created > (row?.created ?? 0);
         const backup = isImageNewer ? { ...image, id: image.backupId } : row;
-        const notSent = elsewhere === undefined || cluster.state !== 'ACTIVE' ? undefined : images.whyNotBackedUp(cluster);
+        const notSent =
+          elsewhere === undefined || cluster.state !== 'ACTIVE' ? undefined : images.whyNotBackedUp(cluster);
         const problem = made === undefined ? this.#problem(cluster) : made.problems.get(id);
         const changed = await this.#hasChanged(cluster, backup);
         const missing = made === undefined && !changed ? [] : await this.keysSince(cluster, backup);

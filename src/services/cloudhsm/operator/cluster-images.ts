@@ -13,10 +13,10 @@ import { backupRowId, hsmBackupTable, newBackup } from '../backup.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { backupProblem } from '../cluster/back-up-now.ts';
 import { changesOf } from '../cluster/changes.ts';
-import type { ClusterImage, ImageRepository } from '../images/image.ts';
 import { restoreHsms } from '../cluster/restore-hsms.ts';
 import type { ClusterRecord } from '../cluster.ts';
 import { newId } from '../ids.ts';
+import type { ClusterImage, ImageRepository } from '../images/image.ts';
 
 export interface StaleCluster {
   readonly clusterId: string;

@@ -75,5 +75,11 @@ async function findLoss(name: string, { clusters: rows, host, images }: Parts) {
     'The custody report counts its HSMs as still having their keys, and their last exports as unknown.',
     ...clusters.map(({ value }) => `${value.id} of account ${value.account} ${outcomeOf(value)}.`),
   ];
-  return { machines, clusters, isThere, effects, accounts: [...new Set(clusters.map(({ value }) => value.account))] };
+  return {
+    machines,
+    clusters,
+    isThere,
+    effects,
+    accounts: [...new Set(clusters.map(({ value }) => value.account))],
+  };
 }

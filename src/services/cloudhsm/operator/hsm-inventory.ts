@@ -33,7 +33,9 @@ export async function hsmInventory({ clusters, host, images }: CloudHsm): Promis
       .filter(({ device, state }) => device !== undefined && state === 'ACTIVE')
       .map((cluster) => ({ id: `${cluster.device} of ${cluster.id}`, state: deviceState(cluster, host) })),
     notBackedUp: all
-      .filter(({ state, elsewhere, hsms, device }) => state === 'ACTIVE' && elsewhere && hsms.length > 0 && !device)
+      .filter(
+        ({ state, elsewhere, hsms, device }) => state === 'ACTIVE' && elsewhere && hsms.length > 0 && !device,
+      )
       .filter((cluster) => images.repository !== undefined && images.whyNotBackedUp(cluster) !== undefined)
       .map(({ id }) => id),
     clusters: all

@@ -1,0 +1,134 @@
+/** The commands that give up an HSM, a tenant's machine or a host of the operator: docs/internals/decisions/lost-hsms.md. */
+import type { Command } from 'commander';
+import * as cloudhsm from '../../core/shapes/cloudhsmv2.ts';
+import * as model from '../../core/shapes/lockholm.ts';
+import { ApiClient } from '../api-client.ts';
+import { commandLine } from '../command-line.ts';
+import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
+import { Failure } from '../failure.ts';
+import { describeCluster } from '../key-store/cluster.ts';
+import { callOperator } from '../operator-client.ts';
+import { print, printJson, printNotice } from '../output.ts';
+import { addServerOptions } from '../program.ts';
+import { addTaskOptions, allPages, type TaskOptions } from '../task.ts';
+import { confirm } from './confirm.ts';
+
+interface Options extends TaskOptions {
+  readonly yes?: boolean;
+  readonly erase?: boolean;
+}
+
+const UNKNOWN = 'The custody report counts it as still having the keys, and its last exports as unknown.';
+
+export function registerGiveUp(hsm: Command): void {
+  const one = hsm
+    .command('give-up')
+    .argument('<hsm-id>', 'the HSM: hsm-...')
+    .description('remove an HSM that is lost, or cannot be unlocked, without a last backup')
+    .option('--erase', 'if its machine answers: erase its files there')
+    .option('--yes', 'do not ask');
+  addTaskOptions(one).action(giveUpHsm);
+  const host = hsm
+    .command('give-up-host')
+    .argument('<host>', 'its name or address in the settings, without the port')
+    .description('as the operator, give up a lost host with the HSMs of all accounts on it')
+    .option('--yes', 'do not ask');
+  addServerOptions(withRequestOptions(host)).action(giveUpHost);
+}
+
+async function giveUpHsm(HsmId: string, options: Options): Promise<void> {
+  const api = await ApiClient.open(options);
+  const clusters = await allPages(async (NextToken) => {
+    const page = await api.call(cloudhsm, 'DescribeClusters', NextToken ? { NextToken } : {});
+    return [page.Clusters, page.NextToken];
+  });
+  const ClusterId = clusters.find(({ Hsms }) => Hsms?.some((hsm) => hsm.HsmId === HsmId))?.ClusterId;
+  if (ClusterId === undefined)
+    throw new Failure(`No cluster in ${api.region} has the HSM ${HsmId} any more.`);
+  const effects = [
+    options.erase ? `This ERASES ${HsmId} without a last backup.` : `This gives up ${HsmId}. ${UNKNOWN}`,
+    await lossText(api, ClusterId, [HsmId]),
+  ];
+  await confirm(effects, 'Give it up?', options.yes);
+  await api.call(model, 'GiveUpHsm', { ClusterId, HsmId, ...(options.erase && { Erase: true }) });
+  if (options.json) printJson({ ClusterId, HsmId });
+  else
+    print(
+      `${HsmId} is given up. To replace it:\n  ${commandLine(options, 'key-store', 'restore', ClusterId)}`,
+    );
+}
+
+/** Says what a cluster loses with these HSMs. */
+async function lossText(api: ApiClient, ClusterId: string, lost: readonly string[]): Promise<string> {
+  const { Hsms = [], State } = await describeCluster(api, ClusterId);
+  const left = Hsms.filter(
+    ({ HsmId = '', State }) => !lost.includes(HsmId) && State !== 'CREATE_IN_PROGRESS',
+  );
+  if (State !== 'ACTIVE' && State !== 'DEGRADED') return `${ClusterId} has no keys yet.`;
+  if (left.length > 0)
+    return `${ClusterId} then has its keys only in ${left.map(({ HsmId }) => HsmId).join(', ')}.`;
+  const { Image, KeyIds, NewerKeyIds } = await api.call(model, 'GetHsmImage', { ClusterId });
+  if (Image === undefined)
+    return `${ClusterId} is not in the server's backup. It LOSES every key that no file in hsm-backups has (KMS keys: ${KeyIds.length}).`;
+  const lacks = NewerKeyIds.length === 0 ? 'no KMS key' : `the KMS keys ${NewerKeyIds.join(', ')}`;
+  return `${ClusterId} loses all changes since its backup of ${new Date(Image.Created).toISOString()}, which lacks ${lacks}.`;
+}
+
+/** Opens a client for the Region of one of a machine's clusters. */
+export const clientFor = (
+  options: TaskOptions,
+  { Region: region }: model.MachineCluster,
+): Promise<ApiClient> => ApiClient.open({ ...options, region });
+
+export const machineText = ({ MachineId, Address }: model.HsmMachine): string =>
+  `This gives up the machine ${MachineId} at ${Address}. If it returns it is refused, and its files are not erased.\n${UNKNOWN}`;
+
+/** `lockholm hsm machine give-up`. */
+export async function giveUpMachine(id: string, options: Options): Promise<void> {
+  const api = await ApiClient.open(options);
+  const machine = (await api.call(model, 'ListHsmMachines', {})).Machines.find(
+    ({ MachineId }) => MachineId === id,
+  );
+  if (machine === undefined) throw new Failure(`The account has no machine ${id}.`);
+  if (machine.Connected) throw new Failure(`The machine ${id} answers, so it is not lost.`);
+  const effects = [machineText(machine)];
+  for (const cluster of machine.Clusters ?? [])
+    effects.push(await lossText(await clientFor(options, cluster), cluster.ClusterId, cluster.HsmIds));
+  if (machine.GivenUp === undefined) await confirm(effects, 'Give it up?', options.yes);
+  await giveUpConfirmed(api, machine, options);
+  if (options.json) printJson({ MachineId: id });
+  else
+    print(
+      `${id} is given up. On its replacement, run lockholm hsm host with --restore and the folder of your secrets.`,
+    );
+}
+
+/** Gives up a machine and its HSMs. It can be repeated. */
+export async function giveUpConfirmed(
+  api: ApiClient,
+  machine: model.HsmMachine,
+  options: TaskOptions,
+): Promise<void> {
+  for (const cluster of machine.Clusters ?? []) {
+    const regional = await clientFor(options, cluster);
+    for (const HsmId of cluster.HsmIds)
+      await regional.call(model, 'GiveUpHsm', { ClusterId: cluster.ClusterId, HsmId });
+  }
+  await api.call(model, 'GiveUpHsmMachine', { MachineId: machine.MachineId });
+}
+
+async function giveUpHost(
+  Host: string,
+  { data, json, yes, ...options }: Options & RequestOptions,
+): Promise<void> {
+  const { Effects } = await callOperator(data, 'GiveUpHsmHost', { Host, DryRun: true });
+  if (options.request) printNotice(Effects.join('\n'));
+  if (await writeRequest(data, 'GiveUpHsmHost', { Host }, options)) return;
+  await confirm(Effects, 'Give it up?', yes);
+  const result = await callOperator(data, 'GiveUpHsmHost', { Host });
+  if (json) printJson(result);
+  else
+    print(
+      `${Host} is given up. Once another host is in the settings, each tenant runs: lockholm key-store restore NAME`,
+    );
+}

@@ -1,0 +1,74 @@
+/** Chooses where `lockholm hsm host` sends the images of its clusters. The data folder remembers the choice. */
+import { existsSync } from 'node:fs';
+import { mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { BackupTarget } from '../../../hsm-host/backup-target.ts';
+import { shareDisk } from '../../../platform/files/disks.ts';
+import { printNotice } from '../../output.ts';
+import {
+  createRecoveryKey,
+  defaultSecretsFolder,
+  RECOVERY_KEY_FILE,
+  readRecoveryKey,
+} from '../recovery-key.ts';
+
+export interface BackupOptions {
+  readonly profile?: string;
+  readonly recoveryKey?: string;
+  readonly backupFolder?: string;
+  readonly backupToServer?: boolean;
+}
+
+/** The data folder of a host before it starts. It may not exist yet. */
+export interface HostFolder {
+  readonly data: string;
+  readonly hostId: string | undefined;
+  readonly hasHadHsms: boolean;
+  readonly backupTarget: BackupTarget;
+}
+
+/**
+ * A tenant's new machine gets a recovery key unasked. One that already has HSMs does not: its owner has put the secrets
+ * away, and a key that stays on this disk would make the keys look backed up. `restoredWith` is the file of the key that
+ * a restore uses.
+ */
+export async function chooseBackupTarget(
+  { profile, recoveryKey, backupFolder, backupToServer }: BackupOptions,
+  { data, hasHadHsms, backupTarget: stored }: HostFolder,
+  restoredWith?: string,
+): Promise<BackupTarget> {
+  if (backupToServer) return { kind: 'server' };
+  if (backupFolder !== undefined) {
+    await mkdir(backupFolder, { recursive: true, mode: 0o700 });
+    if (shareDisk(backupFolder, data))
+      printNotice(`${backupFolder} is on the disk of the HSMs, so it would be lost with them.`);
+    return { kind: 'folder', folder: backupFolder };
+  }
+  const isNew = profile !== undefined && !hasHadHsms && stored.kind === 'none';
+  const file =
+    recoveryKey ?? (isNew ? (restoredWith ?? join(defaultSecretsFolder(), RECOVERY_KEY_FILE)) : undefined);
+  // The owner is told to move the file away. A new key in its place would be one of which the owner has no copy.
+  if (file === undefined || (!existsSync(file) && stored.kind === 'recovery-key')) return stored;
+  if (existsSync(file)) return { kind: 'recovery-key', recipient: (await readRecoveryKey(file)).recipient };
+  const { recipient } = await createRecoveryKey(file);
+  printNotice(
+    `A recovery key was written to ${file}. Keep two copies away from this machine: no restore works without it.`,
+  );
+  return { kind: 'recovery-key', recipient };
+}
+
+export function backupTargetText(target: BackupTarget): string {
+  switch (target.kind) {
+    case 'recovery-key':
+      return "New keys go into the server's backup, encrypted to your recovery key and under the unlock code.";
+    case 'server':
+      return "New keys go into the server's backup, encrypted under their cluster's unlock code.";
+    case 'folder':
+      return `The server's backup does not have these keys. They go to ${target.folder}, encrypted under the unlock code.`;
+    case 'none':
+      return (
+        "The server's backup does not have these keys, so they are lost with this machine. To send them there, add\n" +
+        '--recovery-key FILE, which is created if it is missing, or on a machine of the operator --backup-to-server.'
+      );
+  }
+}

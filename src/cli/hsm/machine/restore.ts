@@ -1,0 +1,136 @@
+/** `lockholm hsm host --restore`: this machine takes the place of a lost one, with all of its clusters. */
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { assertDefined, parseAccountId } from '../../../core/ids.ts';
+import * as model from '../../../core/shapes/lockholm.ts';
+import { hsmBackupsPath } from '../../../hsm-host/files.ts';
+import { isOwnAddress } from '../../../hsm-host/own-address.ts';
+import { replaceFileDurably } from '../../../platform/files/durable-file.ts';
+import { tenantMachineId } from '../../../services/cloudhsm/machines/machine.ts';
+import { ApiClient } from '../../api-client.ts';
+import { Failure } from '../../failure.ts';
+import { describeCluster } from '../../key-store/cluster.ts';
+import { isBackupId } from '../../key-store/newest-backup.ts';
+import {
+  isActivated,
+  planRestore,
+  planText,
+  type RestorePlan,
+  restoreCluster,
+} from '../../key-store/restore.ts';
+import { secretsFolderOf } from '../../key-store/secrets.ts';
+import { showStep } from '../../task.ts';
+import { createPrivateFolder } from '../../user-state.ts';
+import { confirm } from '../confirm.ts';
+import { clientFor, giveUpConfirmed, machineText } from '../give-up.ts';
+import type { AddOptions } from './add.ts';
+import type { HostFolder } from './backup-target.ts';
+
+export interface MachineRestoreOptions extends AddOptions {
+  readonly restore: string;
+  readonly from?: string;
+  readonly backupFolder?: string;
+  readonly yes?: boolean;
+}
+
+/** The server notices within this time that a machine has lost its power. */
+const SILENCE_MS = 30_000;
+const POLL_MS = 500;
+
+/**
+ * Opens the backups and asks for confirmation, before anything is changed here or on the server. Returns the steps that
+ * follow once the host runs: `giveUp` before the machine is added, and `restore` afterwards.
+ */
+export async function planMachineRestore(options: MachineRestoreOptions, { data, hostId }: HostFolder) {
+  const api = await ApiClient.open(options);
+  const zones = options.zones?.split(',');
+  const { own, replaced } = await findMachines(api, hostId, zones);
+  const { plans, skipped } = await planClusters(options, own, replaced);
+  const lost = replaced.filter(({ GivenUp }) => GivenUp === undefined);
+  const effects = [...lost.map(machineText), ...plans.map(planText), ...skipped];
+  const losesKeys = plans.some(({ backup }) => backup?.missingKeys.length);
+  await confirm(effects, 'Continue?', options.yes || (lost.length === 0 && !losesKeys));
+  return {
+    recoveryKeyFile: plans
+      .map(({ backup, secrets }) => backup?.recoveryKeyFile ?? secrets.recoveryKeys[0]?.file)
+      .find(Boolean),
+    async giveUp(): Promise<void> {
+      for (const machine of lost) await giveUpConfirmed(api, machine, options);
+    },
+    /** `address` is the one at which the server reaches this machine. Returns what to print. */
+    async restore(address: string): Promise<string> {
+      const hsmsOn = isOwnAddress(address) ? undefined : address;
+      const given = {
+        ...options,
+        zones,
+        hsmsOn,
+        ...(hsmsOn !== undefined && { secretsOn: 'hsms' as const }),
+      };
+      const texts: string[] = [];
+      for (const plan of plans) {
+        await storeBackup(plan, data);
+        texts.push(await restoreCluster(plan, given));
+      }
+      return texts.join('\n');
+    },
+  };
+}
+
+/** Returns this machine if an earlier run has added it, and the others that had its zones. */
+async function findMachines(
+  api: ApiClient,
+  hostId: string | undefined,
+  zones: readonly string[] | undefined,
+) {
+  const isOwn = ({ MachineId, AddedBy }: model.HsmMachine): boolean => {
+    const account = assertDefined(parseAccountId(AddedBy.split(':')[4] ?? ''), 'account');
+    return hostId !== undefined && MachineId === tenantMachineId(account, hostId);
+  };
+  const hasZones = ({ Zones }: model.HsmMachine): boolean =>
+    zones === undefined ? Zones.length === 0 : Zones.some((zone) => zones.includes(zone));
+  for (let waited = 0; ; waited += POLL_MS) {
+    const { Machines } = await api.call(model, 'ListHsmMachines', {});
+    const [own, replaced] = [Machines.find(isOwn), Machines.filter((each) => !isOwn(each) && hasZones(each))];
+    if (own?.GivenUp !== undefined) throw new Failure('This machine was given up: use a new data folder.');
+    if (own === undefined && replaced.length === 0)
+      throw new Failure(
+        'The account has no machine for these zones to replace: give --zones as in lockholm hsm machine list.',
+      );
+    const answering = replaced.find(({ Connected }) => Connected);
+    if (answering === undefined) return { own, replaced };
+    if (waited >= SILENCE_MS)
+      throw new Failure(`The machine at ${answering.Address} still answers, so it is not replaced.`);
+    if (waited === 0) showStep(`Waiting to see whether the machine at ${answering.Address} still answers`);
+    await delay(POLL_MS);
+  }
+}
+
+/** A cluster whose secrets are not at hand does not hold the others up. A later run restores it. */
+async function planClusters(
+  options: MachineRestoreOptions,
+  own: model.HsmMachine | undefined,
+  replaced: readonly model.HsmMachine[],
+) {
+  const lost = replaced.flatMap(({ Clusters = [] }) => Clusters.flatMap(({ HsmIds }) => HsmIds));
+  const clusters = [...replaced, ...(own ? [own] : [])].flatMap(({ Clusters = [] }) => Clusters);
+  const from = options.from ?? options.backupFolder;
+  const [plans, skipped]: [RestorePlan[], string[]] = [[], []];
+  for (const [id, cluster] of new Map(clusters.map((each) => [each.ClusterId, each]))) {
+    const api = await clientFor(options, cluster);
+    const described = await describeCluster(api, id);
+    if (!isActivated(described)) continue;
+    const gone = lost.filter((hsmId) => described.Hsms?.some(({ HsmId }) => HsmId === hsmId));
+    if (secretsFolderOf(options.restore, id) === undefined)
+      skipped.push(`${id} is NOT restored, because ${options.restore} does not have its secrets.`);
+    else plans.push(await planRestore(api, id, gone, { secrets: options.restore, ...(from && { from }) }));
+  }
+  if (plans.length === 0) throw new Failure(skipped[0] ?? 'The machine to replace had no cluster with keys.');
+  return { plans, skipped };
+}
+
+async function storeBackup({ backup }: RestorePlan, data: string): Promise<void> {
+  if (backup?.blob === undefined) return;
+  if (!isBackupId(backup.id)) throw new Failure(`${backup.id} is not the id of a backup.`);
+  await createPrivateFolder(hsmBackupsPath(data));
+  await replaceFileDurably(join(hsmBackupsPath(data), backup.id), backup.blob, 0o600);
+}

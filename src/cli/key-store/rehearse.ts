@@ -1,0 +1,33 @@
+import type { Command } from 'commander';
+import { ApiClient } from '../api-client.ts';
+import { Failure } from '../failure.ts';
+import { defaultSecretsFolder } from '../hsm/recovery-key.ts';
+import { print, printJson } from '../output.ts';
+import { addTaskOptions } from '../task.ts';
+import { keysText, openNewestBackup } from './newest-backup.ts';
+import { addBackupOptions, type BackupSourceOptions, clusterNamed } from './restore.ts';
+import { readClusterSecrets } from './secrets.ts';
+
+const HEADER_ONLY =
+  "The operator's machine holds these HSMs, so only the header of the backup was opened, and the server listed its keys.";
+
+export function registerRehearse(keyStore: Command): void {
+  const command = keyStore
+    .command('rehearse')
+    .argument('<name>', 'the name of the key store, or the id of a cluster')
+    .description(
+      'prove that your secrets open the newest backup, and that it has every key; no HSM is touched',
+    );
+  addTaskOptions(addBackupOptions(command)).action(async (name: string, options: BackupSourceOptions) => {
+    const api = await ApiClient.open(options);
+    const clusterId = await clusterNamed(api, name);
+    const secrets = await readClusterSecrets(options.secrets ?? defaultSecretsFolder(), clusterId);
+    const backup = await openNewestBackup(api, clusterId, secrets, options.from);
+    const { id, source, blob, keys, missingKeys } = backup;
+    const text = `The secrets open ${clusterId} in ${source}. ${keysText(backup)}`;
+    if (options.json)
+      printJson({ ClusterId: clusterId, BackupId: id, KeyIds: keys, MissingKeyIds: missingKeys });
+    if (missingKeys.length > 0) throw new Failure(text);
+    if (!options.json) print(blob === undefined ? `${text}\n${HEADER_ONLY}` : text);
+  });
+}

@@ -1,0 +1,274 @@
+/**
+ * Brings a cluster and its key store back with nothing but the folder of its secrets. Planning checks the secrets and
+ * changes nothing. Each later step reads the current state first, so an interrupted run continues.
+ */
+import { rm } from 'node:fs/promises';
+import { type Command, Option } from 'commander';
+import {
+  SECRETS_TAG,
+  type SecretsLocation,
+  secretsLocations,
+  secretsTagCommand,
+} from '../../core/secrets-tag.ts';
+import * as cloudhsm from '../../core/shapes/cloudhsmv2.ts';
+import * as model from '../../core/shapes/lockholm.ts';
+import { addressText } from '../../hsm/client/address.ts';
+import { ApiClient, ApiFailure } from '../api-client.ts';
+import { commandLine, withTarget } from '../command-line.ts';
+import { Failure } from '../failure.ts';
+import {
+  ADMIN,
+  anchorPath,
+  readClusterProfile,
+  requireClusterId,
+  saveClusterProfile,
+} from '../hsm/cluster-profile.ts';
+import { confirm } from '../hsm/confirm.ts';
+import { withSession } from '../hsm/login.ts';
+import { defaultSecretsFolder } from '../hsm/recovery-key.ts';
+import { parseAddress } from '../hsm/selection.ts';
+import { print, printJson, printNotice } from '../output.ts';
+import { parsePath } from '../path-argument.ts';
+import { addTaskOptions, showStep, type TaskOptions, withTaskLock } from '../task.ts';
+import { readState, writePrivateFile, writeState } from '../user-state.ts';
+import { type AsAdmin, describeCluster, requireProfile, selectHsms } from './cluster.ts';
+import { connectStore } from './connect.ts';
+import { isIssuedBy, keysText, type OpenedBackup, openNewestBackup } from './newest-backup.ts';
+import { type Opening, openHsms } from './open-hsms.ts';
+import { type ClusterSecrets, readClusterSecrets, SECRETS_HELP } from './secrets.ts';
+import { locateThisMachine } from './secrets-location.ts';
+import { disconnectStore, listStores, requireStore } from './store.ts';
+
+export interface BackupSourceOptions extends TaskOptions {
+  readonly secrets?: string;
+  readonly from?: string;
+}
+
+export interface RestoreOptions extends BackupSourceOptions {
+  readonly hsmsOn?: string | undefined;
+  readonly secretsOn?: SecretsLocation;
+  readonly yes?: boolean;
+  /** The zones in which this machine gets HSMs. Default: all. */
+  readonly zones?: readonly string[] | undefined;
+}
+
+export interface RestorePlan {
+  readonly api: ApiClient;
+  readonly clusterId: string;
+  /** As it was before anything was given up. */
+  readonly cluster: cloudhsm.Cluster;
+  readonly secrets: ClusterSecrets;
+  /** The ids of the HSMs that are given up first. */
+  readonly lost: readonly string[];
+  /** Undefined if an HSM with the keys is left. */
+  readonly backup: OpenedBackup | undefined;
+}
+
+/** What an interrupted run had set out to do. */
+interface Progress {
+  readonly hsms: number;
+  readonly reconnects: boolean;
+}
+
+export const addBackupOptions = (command: Command): Command =>
+  command
+    .option('--secrets <folder>', SECRETS_HELP, parsePath)
+    .option('--from <folder>', 'use the backups in this folder instead of the server’s', parsePath);
+
+export function registerRestore(keyStore: Command): void {
+  const command = keyStore
+    .command('restore')
+    .argument('<name>', 'the name of the key store, or the id of a cluster')
+    .description('unlock its HSMs, or replace lost ones from the server’s backup, and connect it again')
+    .option('--secrets <folder>', SECRETS_HELP, parsePath)
+    .addOption(
+      new Option(
+        '--secrets-on <machine>',
+        'where that folder is, for the custody report (default: detected)',
+      ).choices(secretsLocations),
+    )
+    .option('--hsms-on <host>', 'the machine of the HSMs, or several with commas, unless it is this one')
+    .option('--yes', 'do not ask if the backup lacks keys');
+  addTaskOptions(command).action(async (name: string, options: RestoreOptions) => {
+    const api = await ApiClient.open(options);
+    const clusterId = await clusterNamed(api, name);
+    const plan = await planRestore(api, clusterId, [], options);
+    const { backup } = plan;
+    if (backup?.blob !== undefined)
+      throw new Failure(
+        `${clusterId} was on a machine of yours. Run this on the new one: ${commandLine({ profile: options.profile ?? 'default' }, 'hsm', 'host', '--data', 'hsms', '--restore', options.secrets ?? defaultSecretsFolder())}`,
+      );
+    if (backup?.missingKeys.length) await confirm([planText(plan)], 'Restore it?', options.yes);
+    const hsmsOn = options.hsmsOn ?? (await readClusterProfile(clusterId))?.host;
+    const text = await restoreCluster(plan, { ...options, hsmsOn });
+    if (options.json) printJson(await describeCluster(api, clusterId));
+    else print(text);
+  });
+}
+
+/** Returns the id of the cluster that `name` is, or that the key store of this name has. */
+export const clusterNamed = async (api: ApiClient, name: string): Promise<string> =>
+  /^cluster-[2-7a-zA-Z]{11,16}$/.test(name) ? name : (await requireStore(api, name)).CloudHsmClusterId;
+
+/** Reads the secrets, and opens the newest backup if no HSM is left without `lost`. Rejects with a Failure. */
+export async function planRestore(
+  api: ApiClient,
+  clusterId: string,
+  lost: readonly string[],
+  { secrets: folder = defaultSecretsFolder(), from }: Pick<RestoreOptions, 'secrets' | 'from'>,
+): Promise<RestorePlan> {
+  const cluster = await describeCluster(api, requireClusterId(clusterId));
+  if (!isActivated(cluster))
+    throw new Failure(`The cluster ${clusterId} is ${cluster.State}, so it has no keys.`);
+  const secrets = await readClusterSecrets(folder, clusterId);
+  const hasHsm = cluster.Hsms?.some(({ HsmId = '' }) => !lost.includes(HsmId));
+  const backup = hasHsm ? undefined : await openNewestBackup(api, clusterId, secrets, from);
+  const certificate = cluster.Certificates?.ClusterCertificate ?? '';
+  if (backup?.blob === undefined && !isIssuedBy(certificate, secrets.trustAnchor))
+    throw new Failure(`customerCA.crt is not the CA that ${clusterId} has now.`);
+  return { api, clusterId, cluster, secrets, lost, backup };
+}
+
+export const isActivated = ({ State }: cloudhsm.Cluster): boolean =>
+  State === 'ACTIVE' || State === 'DEGRADED';
+
+/** Says where the cluster's keys come from, and which are lost. */
+export const planText = ({ clusterId, backup }: RestorePlan): string =>
+  backup === undefined
+    ? `${clusterId} gets its keys from the HSMs that are left.`
+    : `${clusterId} is restored from ${backup.source}. ${keysText(backup)}`;
+
+/** The lost HSMs MUST have been given up, and a `blob` stored on the machine. Returns what to print. */
+export const restoreCluster = (plan: RestorePlan, options: RestoreOptions): Promise<string> =>
+  withTaskLock(plan.api, `the cluster ${plan.clusterId}`, async (progressFile) => {
+    const { api, clusterId, cluster, secrets, backup } = plan;
+    const store = (await listStores(api)).find(({ CloudHsmClusterId }) => CloudHsmClusterId === clusterId);
+    const name = store?.CustomKeyStoreName;
+    const before = await readState<Progress>(progressFile);
+    const progress = {
+      hsms: Math.max(before?.hsms ?? 1, cluster.Hsms?.length ?? 0, store ? 2 : 1),
+      reconnects: before?.reconnects === true || needsNewPassword(plan, store?.ConnectionState),
+    };
+    await writeState(progressFile, progress);
+    const asAdmin: AsAdmin = async (work) => {
+      const selection = await selectHsms(api, await requireProfile(clusterId), options.data);
+      return withSession(selection, { user: ADMIN, password: await secrets.password() }, work);
+    };
+    const opening = {
+      api,
+      clusterId,
+      data: options.data,
+      hsmsOn: options.hsmsOn,
+      code: secrets.unlockCode,
+      asAdmin,
+    };
+    await saveProfile(plan, name, options.hsmsOn);
+    if (backup !== undefined) await restoreFirstHsm(plan, backup, options.zones);
+    const isLocal = await recordSecrets(plan, options);
+    await openHsms(opening);
+    if (name !== undefined && progress.reconnects) {
+      // The login comes first, so that a wrong password leaves the store as it is.
+      await asAdmin(async () => disconnectStore(api, await requireStore(api, name)));
+      await connectStore(api, name, asAdmin);
+    }
+    await addHsms(opening, progress.hsms);
+    await saveProfile(plan, name, options.hsmsOn);
+    await rm(progressFile, { force: true });
+    return [await outcomeText(api, clusterId, name), ...(isLocal ? [secretsText(api, clusterId)] : [])].join(
+      '\n',
+    );
+  });
+
+/**
+ * A backup may have an earlier password of KMS, and a lost HSM still has the present one. A store that its tenant has
+ * disconnected stays so.
+ */
+function needsNewPassword({ cluster, lost, backup }: RestorePlan, state: string | undefined): boolean {
+  const isReplaced =
+    backup !== undefined ||
+    lost.length > 0 ||
+    cluster.Hsms?.some(({ State }) => State === 'CREATE_IN_PROGRESS');
+  return state === 'FAILED' || (isReplaced === true && (state === 'CONNECTED' || state === 'CONNECTING'));
+}
+
+/** Later commands, such as `hsm unlock` after a restart, then need no options. */
+async function saveProfile(
+  { api, clusterId, secrets, backup }: RestorePlan,
+  keyStore: string | undefined,
+  host: string | undefined,
+): Promise<void> {
+  const saved = await readClusterProfile(clusterId);
+  await writePrivateFile(anchorPath(clusterId), backup?.trustAnchor ?? secrets.trustAnchor);
+  const { Hsms = [] } = await describeCluster(api, clusterId);
+  const named = host?.includes(',') === false && { host };
+  await saveClusterProfile({
+    ...saved,
+    clusterId,
+    ...(keyStore !== undefined && { keyStore }),
+    server: api.endpoint.origin,
+    host,
+    hsms: Hsms.map(({ EniIp = '' }) => addressText({ ...parseAddress(EniIp), ...named })),
+    passwordFile: secrets.passwordFile ?? saved?.passwordFile,
+    unlockCodeFile: secrets.unlockCodeFile ?? saved?.unlockCodeFile,
+  });
+}
+
+async function restoreFirstHsm(
+  { api, clusterId, cluster }: RestorePlan,
+  { id, source }: OpenedBackup,
+  zones: readonly string[] | undefined,
+): Promise<void> {
+  const zone = Object.keys(cluster.SubnetMapping ?? {}).find((each) => zones?.includes(each) ?? true);
+  if (zone === undefined) throw new Failure(`${clusterId} has no subnet in the zones of this machine.`);
+  showStep(`Restoring ${clusterId} from ${source}`);
+  await api.call(model, 'RestoreHsm', { ClusterId: clusterId, AvailabilityZone: zone, BackupId: id });
+}
+
+/** Tells the custody report if the secrets are now on the machine of the server or of the HSMs. Returns whether they are. */
+async function recordSecrets(
+  { api, clusterId, secrets }: RestorePlan,
+  options: RestoreOptions,
+): Promise<boolean> {
+  if ((secrets.unlockCodeFile ?? secrets.passwordFile) === undefined) return false;
+  const { Hsms = [] } = await describeCluster(api, clusterId);
+  const locations = await Promise.all(
+    Hsms.map(({ EniIp = '' }) =>
+      locateThisMachine(api.endpoint.hostname, parseAddress(EniIp).host).catch(() => undefined),
+    ),
+  );
+  const Value = options.secretsOn ?? locations.find((each) => each !== undefined);
+  // A copy elsewhere says nothing about the copies that the report already counts.
+  if (Value === undefined || Value === 'elsewhere') return false;
+  await api.call(cloudhsm, 'TagResource', { ResourceId: clusterId, TagList: [{ Key: SECRETS_TAG, Value }] });
+  return true;
+}
+
+/** The keys work with one HSM, so a zone without a machine is only reported. */
+async function addHsms(opening: Opening, wanted: number): Promise<void> {
+  const { api, clusterId } = opening;
+  const { SubnetMapping = {}, Hsms = [] } = await describeCluster(api, clusterId);
+  const free = Object.keys(SubnetMapping).filter((zone) =>
+    Hsms.every((hsm) => hsm.AvailabilityZone !== zone),
+  );
+  for (const zone of free.slice(0, Math.max(0, wanted - Hsms.length))) {
+    showStep(`Creating an HSM in ${zone}`);
+    try {
+      await api.call(cloudhsm, 'CreateHsm', { ClusterId: clusterId, AvailabilityZone: zone });
+    } catch (error) {
+      if (!(error instanceof ApiFailure && error.code === 'CloudHsmInvalidRequestException')) throw error;
+      printNotice(`New keys need an HSM in ${zone} too, which could not be created. ${error.message}`);
+    }
+  }
+  await openHsms(opening);
+}
+
+async function outcomeText(api: ApiClient, clusterId: string, name: string | undefined): Promise<string> {
+  if (name === undefined) return `The HSMs of ${clusterId} are active.`;
+  const { ConnectionState: state } = await requireStore(api, name);
+  if (state === 'CONNECTED') return `The key store ${name} is CONNECTED, and its keys work.`;
+  return `The HSMs of ${name} are active, and the store is still ${state}. To connect it:\n  ${commandLine(api.target, 'key-store', 'connect', name)}`;
+}
+
+const secretsText = ({ region, target }: ApiClient, clusterId: string): string =>
+  'Once you have deleted the secrets from this machine, record that for the custody report:\n' +
+  `  ${withTarget(secretsTagCommand(clusterId, 'elsewhere', region), { ...target, region: undefined })}`;
