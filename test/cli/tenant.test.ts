@@ -130,6 +130,25 @@ test('a Deny stops a user, and a federated session is always refused', async () 
   await assert.rejects(add(user), /explicit deny/);
 });
 
+test('a Deny of DeleteHsm or CreateHsm also stops giving up and restoring an HSM', async () => {
+  await clientOf(bank.root).iam('PutUserPolicy', {
+    UserName: 'administrator',
+    PolicyName: 'keep-hsms',
+    PolicyDocument: JSON.stringify({
+      Version: '2012-10-17',
+      Statement: [{ Effect: 'Deny', Action: ['cloudhsm:DeleteHsm', 'cloudhsm:CreateHsm'], Resource: '*' }],
+    }),
+  });
+  const api = clientOf(bank.administrator ?? assert.fail());
+  const ClusterId = 'cluster-22222222222';
+  await assert.rejects(
+    api.call(model, 'GiveUpHsm', { ClusterId, HsmId: 'hsm-22222222222' }),
+    /explicit deny/,
+  );
+  const restore = { ClusterId, AvailabilityZone: `${region}a`, BackupId: 'backup-22222222222' };
+  await assert.rejects(api.call(model, 'RestoreHsm', restore), /explicit deny/);
+});
+
 test('a machine belongs to one account, and its failure reveals nothing about the port', async () => {
   const HostId = randomUUID();
   const added = await add(shop.root, { HostId });

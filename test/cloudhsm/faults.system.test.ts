@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { after, before, describe, test } from 'node:test';
-import { DeleteHsmCommand, DescribeClustersCommand, TagResourceCommand } from '@aws-sdk/client-cloudhsm-v2';
+import { DeleteHsmCommand, DescribeClustersCommand } from '@aws-sdk/client-cloudhsm-v2';
 import { cloudHsmClient, HsmUser, refusedWith, waitFor } from '../support/cloudhsm.ts';
 import { fileNeedsOneServer } from '../support/one-server.ts';
 import { killHsm, killProcesses } from '../support/processes.ts';
@@ -62,7 +62,7 @@ describe('on one server', () => {
     await hasKey(id, hsm, handle);
   });
 
-  test('HSMs of a killed host are locked, and deleting the last one requires a tag', async () => {
+  test('HSMs of a killed host are locked, and the last one is deleted only if it is given up', async () => {
     handle = await makeKey(id, hsm);
     killProcesses(server.pid, 'hsm-host/main');
     await user.hsmReaches(id, hsm, 'DEGRADED', /^Locked/);
@@ -73,9 +73,7 @@ describe('on one server', () => {
     await hasKey(id, hsm, handle);
     killProcesses(server.pid, 'hsm/main');
     await user.hsmReaches(id, hsm, 'DEGRADED', /^Locked/);
-    const TagList = [{ Key: 'discard-hsm', Value: hsm }];
-    await user.client.send(new TagResourceCommand({ ResourceId: id, TagList }));
-    await user.deleteHsm(id, hsm);
+    await user.giveUpHsm(id, hsm, true);
   });
 
   test('an unattended HSM restarts automatically, and approves others automatically', async () => {

@@ -4,7 +4,7 @@ import { cpSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { TagResourceCommand } from '@aws-sdk/client-cloudhsm-v2';
+import {} from '@aws-sdk/client-cloudhsm-v2';
 import { cloudHsmClient, HsmUser } from '../support/cloudhsm.ts';
 import { fileNeedsOneServer } from '../support/one-server.ts';
 import { processesOf } from '../support/processes.ts';
@@ -130,7 +130,7 @@ test('a changed byte in the log is detected at the start', async () => {
   assert.match(StateMessage, /^Halted/);
 });
 
-test('a lost HSM can be deleted with a tag, and restored from the newest backup', async () => {
+test('a lost HSM can be given up, and restored from the newest backup', async () => {
   await server.stop();
   rmSync(filesOfHsm(), { recursive: true });
   rmSync(join(server.data, 'hsm-marks', hsm));
@@ -138,9 +138,7 @@ test('a lost HSM can be deleted with a tag, and restored from the newest backup'
   await user.hsmReaches(id, hsm, 'DEGRADED', /files are missing/);
   const [newest] = await user.readyBackups(id, 1);
   await assert.rejects(user.deleteHsm(id, hsm), /nothing else|only it holds/);
-  const TagList = [{ Key: 'discard-hsm', Value: hsm }];
-  await user.client.send(new TagResourceCommand({ ResourceId: id, TagList }));
-  await user.deleteHsm(id, hsm);
+  await user.giveUpHsm(id, hsm, true);
   hsm = await user.createHsm(id);
   await user.hsmReaches(id, hsm, 'ACTIVE');
   const bob = await user.login(id, hsm, BOB);

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import type { AccountRegion } from '../../src/core/ids.ts';
 import { Clusters } from '../../src/custody/collect/clusters.ts';
+import type { KnownBackup } from '../../src/custody/collect/sources.ts';
 import type { HostClient } from '../../src/hsm-host/client.ts';
 import { HsmHosts } from '../../src/hsm-host/hosts.ts';
 import { type ClusterRecord, tenantMachineTable } from '../../src/services/cloudhsm/index.ts';
@@ -25,6 +26,7 @@ const declared = [
   declare('root', { party: 'partner', host: 'partners' }),
   declare('provider', { party: 'partner', host: 'partners' }),
 ];
+let serverBackups: readonly KnownBackup[] = [];
 const hsm = new Clusters({
   rows: kms.rows,
   now: () => 100,
@@ -36,7 +38,7 @@ const hsm = new Clusters({
   refreshStatus: async () => undefined,
   recordExports: async () => true,
   machine: async () => machine,
-  serverBackups: async () => [],
+  serverBackups: async () => serverBackups,
   copied: async () => new Set(),
 });
 
@@ -95,6 +97,37 @@ for (const [other, party] of [
     await putCluster(other, {});
     assert.deepEqual((await judged()).exposed, parties);
   });
+
+test('an image under a recovery key changes no answer, even if the unlock code was saved on the server', async (t) => {
+  t.after(() => {
+    serverBackups = [];
+  });
+  const withImage = (target: 'recovery-key' | 'server', since = 0): readonly KnownBackup[] => [
+    {
+      ...{ id: 'repository', path: '', created: 0, completed: undefined, deleted: undefined, domainKeys: [] },
+      where: 'other disk',
+      remoteImages: [{ clusterId: ID, machine: 'own', target, since, hostOpens: false }],
+    },
+  ];
+  const answers = async () => {
+    const [subject] = (await reporterOf(kms, { hsm, declared }).about(ID)).subjects;
+    return subject?.rows.map(({ actor, cells }) => [actor.id, cells.M.answer]);
+  };
+  // With `elsewhere`, the code is no longer on a disk, but the server's staff may have kept a copy.
+  for (const secretsOn of [{}, { hsms: 1 }, { server: 1, elsewhere: 2 }]) {
+    await putCluster('own-too', { secretsOn, lost: [], hsms: [hsmOn('own')] });
+    serverBackups = [];
+    const before = await answers();
+    serverBackups = withImage('recovery-key');
+    assert.deepEqual(await answers(), before);
+  }
+  const isStored = async () =>
+    JSON.stringify(await reporterOf(kms, { hsm, declared }).about(ID)).includes(`${ID} from own`);
+  assert.ok(await isStored(), 'the report names the copy');
+  assert.equal((await holding(5))[0]?.backups.length, 1, 'an erased key stays in an earlier image');
+  serverBackups = withImage('recovery-key', 6);
+  assert.deepEqual(await holding(5), []);
+});
 
 test('a machine that the account added is the tenant’s, unless it is the server’s, removed, or shares its name', async () => {
   const [id, address] = ['machine_1', '203.0.113.7'];

@@ -84,8 +84,7 @@ test('the tenant gets a key in HSMs on the machine that it added, which then can
 
 test('doctor notes that the backup of the server lacks these keys', async () => {
   const output = await shell('lockholm doctor --config server.yaml --data server || true');
-  assert.match(output, /NOTE hsm-backup: No backup of this server has the keys .* cluster-/s);
-  await shell(output.match(/lockholm hsm backup .*/)?.[0] ?? assert.fail(output));
+  assert.match(output, /NOTE hsm-backup: No backup of this server has the keys of key store vault/);
 });
 
 test('a certificate error names AWS_CA_BUNDLE if that overrides the profile', async () => {

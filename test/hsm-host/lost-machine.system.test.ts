@@ -8,6 +8,7 @@ import { ApiClient } from '../../src/cli/api-client.ts';
 import { loadProfile } from '../../src/cli/api-profile.ts';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import * as cloudhsm from '../../src/core/shapes/cloudhsmv2.ts';
+import * as cloudtrail from '../../src/core/shapes/cloudtrail.ts';
 import * as kms from '../../src/core/shapes/kms.ts';
 import * as own from '../../src/core/shapes/lockholm.ts';
 import { formatCode } from '../../src/hsm/unlock/code.ts';
@@ -131,7 +132,7 @@ test('a rehearsal opens the backup that has a new key, and the repository has no
     assert.match(await readFile(path('repository', 'clusters', name), 'latin1'), /^age-encryption.org/);
   assert.match(
     await shell('laptop', 'lockholm custody report alias/papers --json --data server --profile shop'),
-    /recovery key|from machine_/,
+    /from machine_/,
   );
 });
 
@@ -168,10 +169,10 @@ test('one command on a new machine makes a key that was seconds old decrypt agai
   await decrypts();
   await (await useNewKey(shop))();
   assert.match(await status(), /given up\. Its machine may still have the keys/);
-  assert.match(
-    await shell('server-home', 'lockholm audit list --data server --limit 1000 --json'),
-    /GiveUpHsmMachine/,
-  );
+  const { Events } = await shop.call(cloudtrail, 'LookupEvents', {
+    LookupAttributes: [{ AttributeKey: 'EventName', AttributeValue: 'GiveUpHsm' }],
+  });
+  assert.equal(Events?.length, 2);
 });
 
 test('the command can be repeated, and then only unlocks', async () => {

@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createServer, getCACertificates, setDefaultCACertificates } from 'node:tls';
-import { CreateHsmCommand, DeleteHsmCommand, TagResourceCommand } from '@aws-sdk/client-cloudhsm-v2';
+import { CreateHsmCommand, DeleteHsmCommand } from '@aws-sdk/client-cloudhsm-v2';
 import { CreateKeyCommand, EncryptCommand, KMSClient } from '@aws-sdk/client-kms';
 import { newKey, selfSigned } from '../../src/hsm/certificates.ts';
 import { unlock } from '../../src/hsm/client/unlock.ts';
@@ -117,11 +117,7 @@ test('clusters stay on the machine where they were created', async () => {
     const isOther = /It is not on localhost, the current --hsm-host/;
     await user.hsmReaches(made.id, made.hsm, 'DEGRADED', isOther);
     await assert.rejects(remove(made.id, made.hsm), isOther);
-    // Even with the tag for a lost HSM, it is deleted only when its machine is back.
-    const lost = { ResourceId: spare.id, TagList: [{ Key: 'discard-hsm', Value: spare.hsm }] };
-    await user.client.send(new TagResourceCommand(lost));
-    await remove(spare.id, spare.hsm);
-    await user.hsmReaches(spare.id, spare.hsm, 'DELETE_IN_PROGRESS');
+    await user.giveUpHsm(spare.id, spare.hsm, false);
     await assert.rejects(
       remove(here.id, here.hsm),
       /It is on the server's own machine, .* while --hsm-host is localhost/,
@@ -131,7 +127,6 @@ test('clusters stay on the machine where they were created', async () => {
     await other.stop();
   }
   await user.hsmReaches(made.id, made.hsm, 'ACTIVE');
-  await user.reaches(spare.id, ({ Hsms = [] }) => Hsms.length === 0);
 });
 
 test('a second server is refused with a reason, and a server without the key does not start', async () => {

@@ -28,7 +28,7 @@ const ignore = () => undefined;
 const pool = new StorePool({
   store,
   password,
-  clusters: { find: async () => found },
+  clusters: { find: async () => found, awaitBackup: async () => undefined },
   warn: ignore,
   refused: ignore,
 });

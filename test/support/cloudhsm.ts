@@ -15,7 +15,10 @@ import {
   type Hsm,
   InitializeClusterCommand,
 } from '@aws-sdk/client-cloudhsm-v2';
+import { ApiClient } from '../../src/cli/api-client.ts';
+import type { Profile } from '../../src/cli/api-profile.ts';
 import { parseAddress } from '../../src/cli/hsm/selection.ts';
+import * as lockholm from '../../src/core/shapes/lockholm.ts';
 import { HsmConnection } from '../../src/hsm/client/connection.ts';
 import { unlock } from '../../src/hsm/client/unlock.ts';
 import { identityFingerprint } from '../../src/hsm/protocol/chain.ts';
@@ -117,6 +120,19 @@ export class HsmUser {
   async deleteHsm(clusterId: string, hsmId: string): Promise<void> {
     await this.client.send(new DeleteHsmCommand({ ClusterId: clusterId, HsmId: hsmId }));
     await this.reaches(clusterId, ({ Hsms = [] }) => Hsms.every(({ HsmId }) => HsmId !== hsmId));
+  }
+
+  /** Removes an HSM without a last backup. With `erases`, its machine must answer. */
+  async giveUpHsm(ClusterId: string, HsmId: string, erases: boolean): Promise<void> {
+    const { endpoint, region, credentials } = this.client.config;
+    const { protocol, hostname, port } = (await endpoint?.()) ?? assert.fail();
+    const api = new ApiClient({
+      endpoint: new URL(`${protocol}//${hostname}:${port}`),
+      region: await region(),
+      credentials: await credentials(),
+    } as Profile);
+    await api.call(lockholm, 'GiveUpHsm', { ClusterId, HsmId, Erase: erases });
+    await this.reaches(ClusterId, ({ Hsms = [] }) => Hsms.every((hsm) => hsm.HsmId !== HsmId));
   }
 
   /** Creates a cluster with one HSM, which waits for its certificate. */

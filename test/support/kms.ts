@@ -80,7 +80,7 @@ type Envelope = any;
 /** The clusters of a server without HSMs. */
 export const noClusters: Pick<KeyStoreParts, 'clusters' | 'network' | 'warn'> = {
   network: { allowList: () => [], resolve: async () => [], isDrill: () => false },
-  clusters: { find: async () => undefined },
+  clusters: { find: async () => undefined, awaitBackup: async () => undefined },
   warn: () => undefined,
 };
 

@@ -1,16 +1,15 @@
 /** The commands that give up an HSM, a tenant's machine or a host of the operator: docs/internals/decisions/lost-hsms.md. */
 import type { Command } from 'commander';
-import * as cloudhsm from '../../core/shapes/cloudhsmv2.ts';
 import * as model from '../../core/shapes/lockholm.ts';
 import { ApiClient } from '../api-client.ts';
 import { commandLine } from '../command-line.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { Failure } from '../failure.ts';
-import { describeCluster } from '../key-store/cluster.ts';
+import { describeCluster, listClusters } from '../key-store/cluster.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson, printNotice } from '../output.ts';
 import { addServerOptions } from '../program.ts';
-import { addTaskOptions, allPages, type TaskOptions } from '../task.ts';
+import { addTaskOptions, type TaskOptions } from '../task.ts';
 import { confirm } from './confirm.ts';
 
 interface Options extends TaskOptions {
@@ -38,10 +37,7 @@ export function registerGiveUp(hsm: Command): void {
 
 async function giveUpHsm(HsmId: string, options: Options): Promise<void> {
   const api = await ApiClient.open(options);
-  const clusters = await allPages(async (NextToken) => {
-    const page = await api.call(cloudhsm, 'DescribeClusters', NextToken ? { NextToken } : {});
-    return [page.Clusters, page.NextToken];
-  });
+  const clusters = await listClusters(api);
   const ClusterId = clusters.find(({ Hsms }) => Hsms?.some((hsm) => hsm.HsmId === HsmId))?.ClusterId;
   if (ClusterId === undefined)
     throw new Failure(`No cluster in ${api.region} has the HSM ${HsmId} any more.`);

@@ -17,7 +17,7 @@ import {
 import { type Credentials, credentials, type HsmSession, withSession } from '../hsm/login.ts';
 import { parseAddress, type Selection } from '../hsm/selection.ts';
 import { quoteForShell } from '../output.ts';
-import { poll, type TaskOptions } from '../task.ts';
+import { allPages, poll, type TaskOptions } from '../task.ts';
 
 export interface AdminOptions extends TaskOptions {
   readonly user?: string;
@@ -31,6 +31,12 @@ export async function describeCluster(api: ApiClient, id: string): Promise<cloud
   if (cluster === undefined) throw new Failure(`The cluster ${id} no longer exists.`);
   return cluster;
 }
+
+export const listClusters = (api: ApiClient): Promise<readonly cloudhsm.Cluster[]> =>
+  allPages(async (NextToken) => {
+    const page = await api.call(cloudhsm, 'DescribeClusters', NextToken ? { NextToken } : {});
+    return [page.Clusters, page.NextToken];
+  });
 
 export const awaitCluster = (api: ApiClient, id: string, isReady: (cluster: cloudhsm.Cluster) => boolean) =>
   poll(

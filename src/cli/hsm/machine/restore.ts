@@ -9,7 +9,7 @@ import { replaceFileDurably } from '../../../platform/files/durable-file.ts';
 import { tenantMachineId } from '../../../services/cloudhsm/machines/machine.ts';
 import { ApiClient } from '../../api-client.ts';
 import { Failure } from '../../failure.ts';
-import { describeCluster } from '../../key-store/cluster.ts';
+import { describeCluster, listClusters } from '../../key-store/cluster.ts';
 import { isBackupId } from '../../key-store/newest-backup.ts';
 import {
   isActivated,
@@ -45,7 +45,7 @@ export async function planMachineRestore(options: MachineRestoreOptions, { data,
   const api = await ApiClient.open(options);
   const zones = options.zones?.split(',');
   const { own, replaced } = await findMachines(api, hostId, zones);
-  const { plans, skipped } = await planClusters(options, own, replaced);
+  const { plans, skipped } = await planClusters(api, options, own, replaced);
   const lost = replaced.filter(({ GivenUp }) => GivenUp === undefined);
   const effects = [...lost.map(machineText), ...plans.map(planText), ...skipped];
   const losesKeys = plans.some(({ backup }) => backup?.missingKeys.length);
@@ -92,10 +92,6 @@ async function findMachines(
     const { Machines } = await api.call(model, 'ListHsmMachines', {});
     const [own, replaced] = [Machines.find(isOwn), Machines.filter((each) => !isOwn(each) && hasZones(each))];
     if (own?.GivenUp !== undefined) throw new Failure('This machine was given up: use a new data folder.');
-    if (own === undefined && replaced.length === 0)
-      throw new Failure(
-        'The account has no machine for these zones to replace: give --zones as in lockholm hsm machine list.',
-      );
     const answering = replaced.find(({ Connected }) => Connected);
     if (answering === undefined) return { own, replaced };
     if (waited >= SILENCE_MS)
@@ -107,12 +103,14 @@ async function findMachines(
 
 /** A cluster whose secrets are not at hand does not hold the others up. A later run restores it. */
 async function planClusters(
+  home: ApiClient,
   options: MachineRestoreOptions,
   own: model.HsmMachine | undefined,
   replaced: readonly model.HsmMachine[],
 ) {
   const lost = replaced.flatMap(({ Clusters = [] }) => Clusters.flatMap(({ HsmIds }) => HsmIds));
   const clusters = [...replaced, ...(own ? [own] : [])].flatMap(({ Clusters = [] }) => Clusters);
+  if (clusters.length === 0) clusters.push(...(await clustersWithoutHsms(home)));
   const from = options.from ?? options.backupFolder;
   const [plans, skipped]: [RestorePlan[], string[]] = [[], []];
   for (const [id, cluster] of new Map(clusters.map((each) => [each.ClusterId, each]))) {
@@ -124,9 +122,18 @@ async function planClusters(
       skipped.push(`${id} is NOT restored, because ${options.restore} does not have its secrets.`);
     else plans.push(await planRestore(api, id, gone, { secrets: options.restore, ...(from && { from }) }));
   }
-  if (plans.length === 0) throw new Failure(skipped[0] ?? 'The machine to replace had no cluster with keys.');
+  if (plans.length === 0)
+    throw new Failure(
+      skipped[0] ?? 'No machine of these zones had a cluster: give --zones as in lockholm hsm machine list.',
+    );
   return { plans, skipped };
 }
+
+/** A machine that was removed from the account no longer lists its clusters. */
+const clustersWithoutHsms = async (api: ApiClient): Promise<readonly model.MachineCluster[]> =>
+  (await listClusters(api)).flatMap(({ ClusterId = '', Hsms = [] }) =>
+    Hsms.length === 0 ? { Region: api.region, ClusterId, HsmIds: [] } : [],
+  );
 
 async function storeBackup({ backup }: RestorePlan, data: string): Promise<void> {
   if (backup?.blob === undefined) return;

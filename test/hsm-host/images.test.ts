@@ -1,0 +1,127 @@
+/** Images of clusters on other machines: docs/internals/formats/hsm-image.md. */
+import assert from 'node:assert/strict';
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { createIdentity, decryptBytes } from '../../src/core/age.ts';
+import { checkBackup, checkBackupHeader } from '../../src/hsm/client/backup.ts';
+import { headerOfBackup } from '../../src/hsm/client/backup-header.ts';
+import { HsmLink } from '../../src/hsm/protocol/link.ts';
+import { BackupFiles } from '../../src/hsm-host/backup-files.ts';
+import { readBackupTarget, writeBackupTarget } from '../../src/hsm-host/backup-target.ts';
+import { HostClient } from '../../src/hsm-host/client.ts';
+import type { HostedHsm } from '../../src/hsm-host/hosted-hsm.ts';
+import type { HsmHosts } from '../../src/hsm-host/hosts.ts';
+import { Images } from '../../src/hsm-host/images.ts';
+import { toFront, toHost } from '../../src/hsm-host/messages.ts';
+import { connectToHost, HSM_HOST, serverIdentity } from '../../src/hsm-host/preshared-key.ts';
+import { ServerListener } from '../../src/hsm-host/server-listener.ts';
+import { makePair } from '../../src/platform/processes/socket-pair.ts';
+import { RemoteImages } from '../../src/services/cloudhsm/images/remote-images.ts';
+import type { ClusterRecord } from '../../src/services/cloudhsm/index.ts';
+import { routesOf } from '../../src/wire/link.ts';
+import { temporaryFolder } from '../operator/node.ts';
+import { waitFor } from '../support/cloudhsm.ts';
+import vectors from '../vectors/hsm-image.json' with { type: 'json' };
+
+test('the image of the vectors needs its recovery key and its unlock code, and has its keys', async () => {
+  const image = Buffer.from(vectors.image, 'base64');
+  assert.equal(await decryptBytes(await createIdentity(), image), undefined);
+  assert.equal(await decryptBytes(vectors.recoveryKey, image.subarray(0, -1)), undefined);
+  assert.throws(() => checkBackup(image, vectors.unlockCode), { code: 'refused' });
+  const blob = Buffer.from((await decryptBytes(vectors.recoveryKey, image)) ?? []);
+  const { clusterId, keys, hasPassword } = checkBackup(blob, vectors.unlockCode);
+  assert.deepEqual({ clusterId, keys }, { clusterId: vectors.clusterId, keys: vectors.keys });
+  assert.deepEqual(
+    [await hasPassword('admin', vectors.password), await hasPassword('admin', 'other')],
+    [true, false],
+  );
+  const header = headerOfBackup(blob) ?? assert.fail();
+  assert.equal(checkBackupHeader(header, vectors.unlockCode).clusterId, vectors.clusterId);
+  assert.equal(headerOfBackup(header.subarray(0, -1)), undefined);
+});
+
+test('the file of the backup target has the lines of the vectors', async (t) => {
+  const folder = await temporaryFolder();
+  t.after(() => folder.remove());
+  const file = join(folder.path, 'backup-target');
+  assert.deepEqual(await readBackupTarget(folder.path), { kind: 'none' });
+  assert.equal(vectors.targets.length, 3);
+  for (const { line, target } of vectors.targets) {
+    await writeFile(file, line);
+    const read = await readBackupTarget(folder.path);
+    assert.deepEqual(read, target);
+    await writeBackupTarget(folder.path, read);
+    assert.equal(await readFile(file, 'utf8'), line);
+  }
+  await writeFile(file, 'lockholm-hsm-backup-target-v1 recovery-key\n');
+  await assert.rejects(readBackupTarget(folder.path), /is damaged/);
+});
+
+test('a server gets no image from a host without a target, and stores no file on a tenant’s', async (t) => {
+  const folder = await temporaryFolder();
+  t.after(() => folder.remove());
+  const files = new BackupFiles(folder.path);
+  await assert.rejects(new Images({ kind: 'none' }, files).make({} as HostedHsm), { code: 'not-allowed' });
+  const tenants = new Images({ kind: 'recovery-key', recipient: '' }, files);
+  const planted = { backupId: 'backup-22222222222', size: 1, offset: 0, part: Buffer.of(1) };
+  await assert.rejects(tenants.receive(planted), { code: 'not-allowed' });
+});
+
+test('a host that speaks only version 3 is not asked for its target', async (t) => {
+  const key = Buffer.alloc(32, 1);
+  const [near, far] = await makePair();
+  const { identify } = toHost;
+  const routes = routesOf({ identify }, { identify: () => ({ machine: 'earlier' }) });
+  const host = new HsmLink(far, toFront, { routes, pauseWhenBlocked: false });
+  const kind = { command: HSM_HOST.command, noun: HSM_HOST.noun, version: 3 };
+  const listener = new ServerListener({
+    kind,
+    key,
+    log: () => undefined,
+    requestPair: () => listener.join(near),
+  });
+  const port = await listener.listen({ host: '127.0.0.1', port: 0 });
+  const client = new HostClient({ requestPair: () => undefined, machine: 'tenants' });
+  t.after(() => {
+    for (const each of [client, host, listener]) each.close();
+  });
+  client.attach(
+    await connectToHost({ host: '127.0.0.1', port }, { psk: key, identity: serverIdentity('server') }),
+  );
+  assert.equal(await waitFor('the machine', async () => client.machineId), 'earlier');
+  assert.equal(client.backupTarget.kind, 'none');
+});
+
+/** A cluster on a machine with a recovery key, whose host answers every request with `call`. */
+function remoteCluster(call: () => Promise<never>) {
+  const host = {
+    isLeading: true,
+    find: () => ({ backupTarget: { kind: 'recovery-key', recipient: 'age1' } }),
+    state: () => 'active',
+    status: () => ({ changes: 1 }),
+    call,
+  } as unknown as HsmHosts;
+  const images = new RemoteImages({ host, clock: { now: () => 0 } });
+  images.repository = {
+    images: [],
+    refusesInOutage: true,
+    read: async () => undefined,
+    wake: () => undefined,
+  };
+  const hsms = [{ id: 'hsm-a', state: 'ACTIVE' }];
+  return {
+    images,
+    cluster: { id: 'cluster-a', state: 'ACTIVE', elsewhere: 'm', hsms } as unknown as ClusterRecord,
+  };
+}
+
+test('a machine that never answers delays no point of the repository', async () => {
+  const { images, cluster } = remoteCluster(() => Promise.withResolvers<never>().promise);
+  for (const _ of [1, 2]) assert.equal(await images.take(cluster, undefined, () => assert.fail()), undefined);
+});
+
+test('a new key is refused if its machine fails before the image is made', async () => {
+  const { images, cluster } = remoteCluster(() => Promise.reject(new Error('lost')));
+  await assert.rejects(images.awaitImage(cluster), { code: 'KMSInternalException' });
+});
