@@ -4,7 +4,6 @@ import { cpSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import {} from '@aws-sdk/client-cloudhsm-v2';
 import { cloudHsmClient, HsmUser } from '../support/cloudhsm.ts';
 import { fileNeedsOneServer } from '../support/one-server.ts';
 import { processesOf } from '../support/processes.ts';
