@@ -12,7 +12,7 @@ export type BackupTarget =
   | { readonly kind: 'folder'; readonly folder: string };
 
 const PREFIX = 'lockholm-hsm-backup-target-v1';
-const LINE = new RegExp(`^${PREFIX} (?:server|recovery-key (age1\\w+)|folder (/.*))\n$`);
+const LINE = /^lockholm-hsm-backup-target-v1 (?:server|recovery-key (age1\w+)|folder (\/.*))\n$/;
 const pathOf = (data: string): string => join(data, 'backup-target');
 
 /** Returns the target that the data folder records. Rejects if its file is damaged. */

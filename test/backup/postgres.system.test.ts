@@ -132,7 +132,9 @@ test('nodes continue the segments of a server on SQLite, in its repository', asy
 test('a backup with local HSMs is not restored into a database', async (t) => {
   const { site, database, data } = await onPostgres(t);
   const stale = [{ clusterId: 'cluster-local', account: '', problem: '' }];
-  Object.assign(site.source, { clusters: { take: async () => ({ images: [], stale }) } });
+  Object.assign(site.source, {
+    clusters: { take: async () => ({ images: [], stale }), takeRemote: async () => [] },
+  });
   await site.change();
   await (await site.open()).save(true);
   await assert.rejects(restoreBackup({ backup: site.file(''), data, tables: [], database }), /cluster-local/);

@@ -62,7 +62,7 @@ describe('on one server', () => {
     await hasKey(id, hsm, handle);
   });
 
-  test('HSMs of a killed host are locked, and the last one is deleted only if it is given up', async () => {
+  test('HSMs of a killed host are locked, and deleting the last one requires giving it up', async () => {
     handle = await makeKey(id, hsm);
     killProcesses(server.pid, 'hsm-host/main');
     await user.hsmReaches(id, hsm, 'DEGRADED', /^Locked/);

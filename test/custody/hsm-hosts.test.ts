@@ -111,7 +111,7 @@ test('an image under a recovery key changes no answer, even if the unlock code w
   ];
   const answers = async () => {
     const [subject] = (await reporterOf(kms, { hsm, declared }).about(ID)).subjects;
-    return subject?.rows.map(({ actor, cells }) => [actor.id, cells.M.answer]);
+    return new Map(subject?.rows.map(({ actor, cells }) => [actor.id, cells.M.answer]));
   };
   // With `elsewhere`, the code is no longer on a disk, but the server's staff may have kept a copy.
   for (const secretsOn of [{}, { hsms: 1 }, { server: 1, elsewhere: 2 }]) {

@@ -50,7 +50,7 @@ async function giveUpHsm(HsmId: string, options: Options): Promise<void> {
   if (options.json) printJson({ ClusterId, HsmId });
   else
     print(
-      `${HsmId} is given up. To replace it:\n  ${commandLine(options, 'key-store', 'restore', ClusterId)}`,
+      `${HsmId} was given up. To replace it:\n  ${commandLine(options, 'key-store', 'restore', ClusterId)}`,
     );
 }
 
@@ -95,7 +95,7 @@ export async function giveUpMachine(id: string, options: Options): Promise<void>
   if (options.json) printJson({ MachineId: id });
   else
     print(
-      `${id} is given up. On its replacement, run lockholm hsm host with --restore and the folder of your secrets.`,
+      `${id} was given up. On its replacement, run lockholm hsm host with --restore and the folder of your secrets.`,
     );
 }
 
@@ -125,6 +125,6 @@ async function giveUpHost(
   if (json) printJson(result);
   else
     print(
-      `${Host} is given up. Once another host is in the settings, each tenant runs: lockholm key-store restore NAME`,
+      `${Host} was given up. Once another host is in the settings, each tenant runs: lockholm key-store restore NAME`,
     );
 }

@@ -58,7 +58,7 @@ export interface RestorePlan {
   /** As it was before anything was given up. */
   readonly cluster: cloudhsm.Cluster;
   readonly secrets: ClusterSecrets;
-  /** The ids of the HSMs that are given up first. */
+  /** The ids of the HSMs to give up first. */
   readonly lost: readonly string[];
   /** Undefined if an HSM with the keys is left. */
   readonly backup: OpenedBackup | undefined;

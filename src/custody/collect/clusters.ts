@@ -26,6 +26,7 @@ import {
   keyStoreTable,
 } from '../../services/kms/index.ts';
 import { backupExists } from './backups.ts';
+import { fileName, filesOf, type HostOf, imagesIn, remoteImagesIn } from './hsm-copies.ts';
 import type {
   HsmCluster,
   HsmFacts,
@@ -74,9 +75,6 @@ export interface ClusterParts {
   /** services/cloudhsm/cluster/exports.ts, `recordExportsForReport`. */
   readonly recordExports: (cluster: ClusterRecord) => Promise<boolean>;
 }
-
-/** Returns the name of the machine with this id, or of the server's own for undefined. Undefined if it is unknown. */
-type HostOf = (machine: string | undefined) => string | undefined;
 
 /** States in which an HSM's process has no key of the cluster in its memory. */
 const CLOSED: readonly (HsmState | undefined)[] = [
@@ -337,57 +335,6 @@ const valuesOf = <T>(rows: Rows, table: Table<T>, prefix = ''): Promise<readonly
 /** An HSM that was deleted but not erased is no longer a member, so a receipt for all members does not cover it. */
 const missedErasure = ({ deleted }: HsmRecord, { erased = 0 }: HsmMaterialName): boolean =>
   deleted !== undefined && deleted <= erased;
-
-/** Returns the images of a cluster in a backup of the server as one backup, if they may hold the material. */
-function imagesIn(
-  { id, created, completed = Infinity, hsmImages, where }: KnownBackup,
-  cluster: ClusterRecord,
-  { made = 0, erased = Infinity }: HsmMaterialName,
-  { host }: Machine,
-) {
-  const sealOpens = hsmImages?.[cluster.id];
-  if (sealOpens === undefined || made > completed || erased < created) return [];
-  return [
-    { id: `${cluster.id} in ${id}`, until: undefined, host, onDataDisk: where === 'data disk', sealOpens },
-  ];
-}
-
-/** Like `imagesIn`, for a cluster on other machines. A folder that replaces the server's backup is on that machine. */
-function remoteImagesIn(
-  { id, completed = Infinity, remoteImages = [], where }: KnownBackup,
-  cluster: ClusterRecord,
-  { made = 0, erased = Infinity }: HsmMaterialName,
-  hostOf: HostOf,
-) {
-  return remoteImages
-    .filter(({ clusterId, since }) => clusterId === cluster.id && made <= completed && erased >= since)
-    .map(({ machine, target, hostOpens }) => ({
-      id: `${cluster.id} from ${machine} in ${target === 'folder' ? 'its backup folder' : id}`,
-      until: undefined,
-      host: hostOf(target === 'folder' ? machine : undefined),
-      onDataDisk: target === 'folder' || where === 'data disk',
-      sealOpens: hostOpens,
-      madeOn: { host: hostOf(machine), hasRecoveryKey: target === 'recovery-key' },
-    }));
-}
-
-/** Each file is a place of its own. The one on the cluster's first machine has the plain id. */
-const fileName = ({ id, elsewhere }: BackupRecord, machine: string | undefined): string =>
-  machine === elsewhere ? id : `${id} on ${machine}`;
-
-/** Returns the files of a backup. `isCopied`: a backup of the server has it too, and keeps it. */
-function filesOf(backup: BackupRecord, { start }: ClusterRecord, isCopied: boolean, hostOf: HostOf) {
-  const { state, deletion, content, elsewhere } = backup;
-  const isHere = elsewhere === undefined && (state !== 'DELETED' || isCopied);
-  return [...(isHere ? [undefined] : []), ...remoteCopiesOf(backup)].map((machine) => ({
-    id: fileName(backup, machine),
-    until: state === 'PENDING_DELETION' && !isCopied ? deletion : undefined,
-    host: hostOf(machine),
-    onDataDisk: true,
-    // A pending backup gets the cluster's current mode. If an older backup has no recorded mode, assume the worst.
-    sealOpens: content === undefined ? start === 'unattended' : content.hostOpens,
-  }));
-}
 
 /** Whether every member has discarded the password. A member that was not reached still accepts it. */
 const isDiscarded = ({ credential }: KeyStoreRecord): boolean =>

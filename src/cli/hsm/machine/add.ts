@@ -115,7 +115,7 @@ async function addMachine(
       ...(zones !== undefined && { Zones: zones.split(',') }),
     });
   if (replacement !== undefined) {
-    // The lost machine has these zones. Any other refusal, such as of the address, must come before it is given up.
+    // The lost machine has these zones. Any other refusal, such as of the address, must come before giving it up.
     await add().catch(ignoreError('ConflictException'));
     await replacement.giveUp();
   }

@@ -5,6 +5,7 @@ import type * as model from '../../../core/shapes/lockholm.ts';
 import { encodeBinding } from '../../../engine/protocol/binding.ts';
 import type { Engine } from '../../../engine/protocol/messages.ts';
 import { hostAheadRow } from '../../../hsm-host/last-commit.ts';
+import { tenantMachineId } from '../../../hsm-host/tenant-machine-id.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { joinChanges, settingTable } from '../../../platform/database/table.ts';
@@ -23,7 +24,6 @@ import {
   notAllowed,
   presentProvider,
   type TenantMachine,
-  tenantMachineId,
   tenantMachineTable,
 } from './machine.ts';
 
