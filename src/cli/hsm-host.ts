@@ -1,7 +1,16 @@
-import type { Command } from 'commander';
-import { Failure } from './failure.ts';
+import { type Command, Option } from 'commander';
+import type { BackupTarget } from '../hsm-host/backup-target.ts';
+import { EXIT_USAGE, Failure } from './failure.ts';
 import { type AddOptions, planMachine, type RunningHost } from './hsm/machine/add.ts';
+import {
+  type BackupOptions,
+  backupTargetText,
+  chooseBackupTarget,
+  type HostFolder,
+} from './hsm/machine/backup-target.ts';
+import type { MachineRestoreOptions } from './hsm/machine/restore.ts';
 import { print } from './output.ts';
+import { parsePath } from './path-argument.ts';
 import { type Flags, givenFlags } from './program.ts';
 import { addSettingFlags, reachedAddress, type ServeFlag } from './serve.ts';
 
@@ -16,12 +25,16 @@ export interface ServedHsms extends RunningHost {
 /** The caller supplies `start`, which starts the HSM host. Its errors are shown to the user. */
 export interface HsmHostParts {
   readonly flags: readonly ServeFlag[];
-  start(flags: Flags): Promise<ServedHsms>;
+  /** Reads the data folder that the flags name, and changes nothing. */
+  inspect(flags: Flags): Promise<HostFolder>;
+  start(flags: Flags, backupTarget: BackupTarget): Promise<ServedHsms>;
 }
+
+type Options = AddOptions & BackupOptions & Partial<MachineRestoreOptions>;
 
 const KEYS = ['data', 'seal', 'listen', 'devices'];
 
-export function registerHsmHost(program: Command, { flags, start }: HsmHostParts): void {
+export function registerHsmHost(program: Command, { flags, inspect, start }: HsmHostParts): void {
   const command = program
     .command('host')
     .description(
@@ -43,19 +56,23 @@ export function registerHsmHost(program: Command, { flags, start }: HsmHostParts
       '--zones <zones>',
       'with --profile: the zones whose HSMs it gets, separated by commas (default: all)',
     );
-  command.action(async (options: AddOptions, self: Command) => {
+  addRecoveryOptions(command).action(async (options: Options, self: Command) => {
     const plan = await planMachine(options);
-    const served = await start({ ...plan?.defaults, ...givenFlags(self) });
+    const given = { ...plan?.defaults, ...givenFlags(self) };
+    const folder = await inspect(given);
+    const replacement = await planReplacement(options, folder);
+    const target = await chooseBackupTarget(options, folder, replacement?.recoveryKeyFile);
+    const served = await start(given, target);
     const { version, address, data, keyFile, sealBesideData, stopped } = served;
     const use =
-      (await plan?.add(served)) ??
+      (await plan?.add(served, replacement)) ??
       'To add this machine to your account, start it with --profile.\n' +
         `For all accounts, a server needs a copy of ${keyFile}, and:\n` +
         `  lockholm serve --hsm-host ${reachedAddress(address)} --hsm-host-key COPY\n` +
         'Anyone with that file can create and remove HSMs here, but cannot open them.';
     print(
       `Lockholm ${version} keeps HSMs at ${address} (data: ${data}).\n\n${use}` +
-        "\n\nThe server's backup does not have these keys. Copy the folder hsm-backups in the data folder to another machine regularly." +
+        `\n\n${backupTargetText(target)}` +
         (sealBesideData
           ? '\n\nThe seal is stored beside the HSMs, and unlocks those in unattended mode. Keep it elsewhere with --seal.'
           : ''),
@@ -64,4 +81,41 @@ export function registerHsmHost(program: Command, { flags, start }: HsmHostParts
     if (refusal !== undefined) throw new Failure(refusal);
     process.exitCode = exitCode;
   });
+}
+
+const addRecoveryOptions = (command: Command): Command =>
+  command
+    .addOption(
+      new Option(
+        '--recovery-key <file>',
+        'send backups to the server, encrypted to this key; it is created if missing (default for a new machine with --profile: ~/lockholm-secrets/recovery-key.txt)',
+      )
+        .argParser(parsePath)
+        .conflicts(['backupFolder', 'backupToServer']),
+    )
+    .addOption(
+      new Option('--backup-folder <folder>', 'send no backups to the server, and write them to this folder')
+        .argParser(parsePath)
+        .conflicts('backupToServer'),
+    )
+    .option('--backup-to-server', 'on a machine of the operator: send backups without a recovery key')
+    .option(
+      '--restore <secrets>',
+      'with --profile: replace a lost machine, given the folder of your secrets',
+      parsePath,
+    )
+    .option(
+      '--from <folder>',
+      'with --restore: use the backups in this folder instead of the server’s',
+      parsePath,
+    )
+    .option('--yes', 'with --restore: do not ask');
+
+async function planReplacement(options: Options, folder: HostFolder) {
+  const { restore, from, profile } = options;
+  if (restore === undefined && from === undefined) return undefined;
+  if (restore === undefined || profile === undefined)
+    throw new Failure('--from needs --restore, and that needs --profile.', EXIT_USAGE);
+  const { planMachineRestore } = await import('./hsm/machine/restore.ts');
+  return planMachineRestore({ ...options, restore }, folder);
 }

@@ -108,7 +108,7 @@ test('a point that hangs on the server is reported once a call stops waiting for
   const { source, file } = await setUp(t);
   const hung = Promise.withResolvers<never>();
   const backup = new ContinuousBackup({
-    source: { ...source, clusters: { take: () => hung.promise } },
+    source: { ...source, clusters: { take: () => hung.promise, takeRemote: async () => [] } },
     path: file('.'),
     log: { error: () => undefined, warn: () => undefined },
     beforeCut: () => undefined,

@@ -1,9 +1,11 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import * as kms from '../../core/shapes/kms.ts';
+import * as model from '../../core/shapes/lockholm.ts';
 import { ApiClient } from '../api-client.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { findExternalStore } from '../key-store/external.ts';
 import { requireStore } from '../key-store/store.ts';
+import { printNotice } from '../output.ts';
 import { addTaskOptions, finishTask, type TaskOptions } from '../task.ts';
 import { type AccessOptions, addAccessOptions, applyAccess } from './access.ts';
 import { parseAlias } from './alias.ts';
@@ -29,8 +31,21 @@ export function registerCreate(key: Command): void {
     );
   addTaskOptions(addAccessOptions(command)).action(async (alias: string, options: Options) => {
     const api = await ApiClient.open(options);
-    await finishTask(options, await createNamedKey(api, await planKey(api, alias, options)));
+    const result = await createNamedKey(api, await planKey(api, alias, options));
+    await warnIfNotBackedUp(api, options);
+    await finishTask(options, result);
   });
+}
+
+/** The key exists by now, so a caller who may not ask gets no failure. */
+async function warnIfNotBackedUp(api: ApiClient, { keyStore, externalKey }: Options): Promise<void> {
+  const store =
+    keyStore === undefined || externalKey !== undefined ? undefined : await requireStore(api, keyStore);
+  const backup = await api
+    .call(model, 'DescribeKeyBackup', store ? { ClusterId: store.CloudHsmClusterId } : {})
+    .catch(() => undefined);
+  if (backup?.Problem !== undefined)
+    printNotice(`This key is in no backup. If its disk is lost, so is all data under it. ${backup.Problem}`);
 }
 
 function parseDays(given: string): number {

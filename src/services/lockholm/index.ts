@@ -11,8 +11,13 @@ import {
   addHsmMachine,
   cloudHsmService,
   declareHsmMachine,
+  describeKeyBackup,
+  getHsmImage,
+  giveUpHsm,
+  giveUpHsmMachine,
   listHsmMachines,
   removeHsmMachine,
+  restoreHsm,
 } from '../cloudhsm/index.ts';
 import { cloudTrailService } from '../cloudtrail/index.ts';
 import { ec2Service, getVolumeConnection, revokeVolumeConnection } from '../ec2/index.ts';
@@ -105,6 +110,11 @@ export const lockholmService = defineService<Parts, Parts, keyof typeof model.op
     declareHsmMachine,
     listHsmMachines,
     removeHsmMachine,
+    giveUpHsmMachine,
+    giveUpHsm,
+    restoreHsm,
+    describeKeyBackup,
+    getHsmImage,
     question('AskCustody', ['Who', 'Subject', 'Stopped', 'WhatIf', 'SetUp']),
     question('CompareEncryption', ['SetUp']),
     question('DescribeCustody', ['Subject', 'Stopped', 'WhatIf']),
@@ -139,6 +149,12 @@ export const lockholmService = defineService<Parts, Parts, keyof typeof model.op
     DeclareHsmMachine: 'none',
     ListHsmMachines: 'none',
     RemoveHsmMachine: 'none',
+    GiveUpHsmMachine: 'none',
+    GiveUpHsm: 'none',
+    RestoreHsm: 'none',
+    DescribeKeyBackup: 'none',
+    // An image needs the recovery key and the unlock code, which the report follows in the backup itself.
+    GetHsmImage: 'none',
     // The link's session is the caller's own credential in another form: it has the same rights, and ends with it.
     CreateSignInLink: 'none',
     RedeemSignInLink: 'none',
@@ -151,7 +167,12 @@ export const lockholmService = defineService<Parts, Parts, keyof typeof model.op
     ExplainCustody: 'none',
     ReportCustody: 'none',
   },
-  atLimit: { GetVolumeConnection: 'allowed', PutRootRecipient: 'overdraft' },
+  atLimit: {
+    GetVolumeConnection: 'allowed',
+    PutRootRecipient: 'overdraft',
+    GiveUpHsm: 'allowed',
+    GiveUpHsmMachine: 'allowed',
+  },
   // The console checks no proofs. The others would give a new link, a volume's content, or the next root access key.
   inConsole: [
     ...['RedeemSignInLink', 'EndConsoleSession'],
