@@ -185,7 +185,7 @@ function parties(facts: readonly Fact[]): readonly Fact[] {
     ...partiesIn(facts)
       .filter((party) => !known.has(party))
       .flatMap((party) =>
-        assume('nobody declared whom this party belongs to, so it counts as the operator’s', {
+        assume('nobody declared whom they work for, so they count as the operator’s', {
           fact: 'party',
           party,
           kind: 'party',

@@ -36,7 +36,10 @@ export function parseCondition(text: string): Condition {
   const limit = parseLevel(words.pop() ?? '');
   // Every answer is "No" or worse, so that condition would always hold.
   if (limit === undefined || limit === 'no' || words.length === 0)
-    throw invalidCondition(text, `it must name who could read, and then one of ${levels.slice(0, -1).join(', ')}`);
+    throw invalidCondition(
+      text,
+      `it must name who could read, and then one of ${levels.slice(0, -1).join(', ')}`,
+    );
   return { text, party: words.join(' '), limit };
 }
 

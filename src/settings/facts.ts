@@ -124,7 +124,7 @@ function groupOf({ group }: Fields, path: readonly (string | number)[]): string 
     typeof item === 'string' && item.trim() !== '' && item.length <= MAX_TEXT && !item.includes(',');
   if (Array.isArray(group) && group.length > 0 && group.length <= MAX_GROUP && group.every(isName))
     return group.join(', ');
-  throw new NotAllowed('group must be a list of parties whose names have no comma', [...path, 'group']);
+  throw new NotAllowed('group must be a list of names without commas', [...path, 'group']);
 }
 
 function textOf(fields: Fields, key: string, fact: FactName, path: readonly (string | number)[]): string {

@@ -50,8 +50,8 @@ test('a fact with missing or extra fields is refused with its line number', () =
     [`{ fact: chooses, party: p, process: x, mode: never, ${by} }`, /mode must be one of auto, tenant$/],
     [`{ fact: approve, act: read, group: [a], k: 1, ${by} }`, /act must be one of use$/],
     [`{ fact: approve, act: use, group: [a], k: none, ${by} }`, /k must be an integer from 1 to 9999$/],
-    [`{ fact: approve, act: use, group: ['a, b'], k: 1, ${by} }`, /group must be a list of parties/],
-    [`{ fact: approve, act: use, k: 1, ${by} }`, /group must be a list of parties/],
+    [`{ fact: approve, act: use, group: ['a, b'], k: 1, ${by} }`, /group must be a list of names/],
+    [`{ fact: approve, act: use, k: 1, ${by} }`, /group must be a list of names/],
     [`{ fact: place, place: p, kind: backup, until: soon, ${by} }`, /until must be a date such as/],
     [
       `{ fact: law, party: p, law: EU, declared-by: A, declared-at: last week }`,

@@ -113,7 +113,11 @@ test('the first screen fits a phone, with one party at a time', async (t) => {
   assert.equal(await page.getByRole('columnheader').count(), 2);
   const parts = ['.conclusion', '.set-up', '.chosen', '.ways'];
   const tops = await Array.fromAsync(parts, async (part) => (await page.locator(part).boundingBox())?.y ?? 0);
-  assert.deepEqual(tops, tops.toSorted((a, b) => a - b), 'the conclusion comes first');
+  assert.deepEqual(
+    tops,
+    tops.toSorted((a, b) => a - b),
+    'the conclusion comes first',
+  );
   assert.ok(await page.evaluate('document.documentElement.scrollWidth <= 375'));
 });
 

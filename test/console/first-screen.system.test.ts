@@ -27,7 +27,10 @@ test('the first screen asks, and only the command on the server keeps the answer
   }
   await page.getByText('Who runs this server is not declared yet').waitFor();
   await page.getByText('Answer the questions at the top').waitFor();
-  assert.doesNotMatch(await page.locator('.first-screen').innerText(), /A provider runs this|Run Lockholm on/);
+  assert.doesNotMatch(
+    await page.locator('.first-screen').innerText(),
+    /A provider runs this|Run Lockholm on/,
+  );
   await checkPage(page, 'home-undeclared');
 
   const before = await declared();

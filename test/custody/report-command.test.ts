@@ -205,7 +205,10 @@ test('a cell is explained by rules and facts, each with its basis', async () => 
   const { stdout, code } = await explain('--actor', 'service-account', '--question', 'material');
   assert.equal(code, 0);
   assert.match(stdout, /^arn:.*: service-account, material: Yes, for ever: can take the key, unseen\.$/m);
-  assert.match(stdout, /1\. They can read the memory of the server’s process that holds the keys\. \[rule 4\]/);
+  assert.match(
+    stdout,
+    /1\. They can read the memory of the server’s process that holds the keys\. \[rule 4\]/,
+  );
   assert.match(stdout, /user account can act as the user .*\. \(enforced by the operating system on/);
   const json = JSON.parse((await explain('--actor', 'release', '--question', 'U', '--json')).stdout);
   assert.match(JSON.stringify(json.FromNextStart[0].Steps), /"Rule":18/);

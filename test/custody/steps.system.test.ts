@@ -110,7 +110,10 @@ class Reader {
       (address) => this.#server.run(`lockholm admin set hsm-allow-list=${address}; lockholm admin reload`),
     ],
     [/^Move the file hsms.join .*: (.*)/, (join) => this.#own.run(`mv ../first/hsms.join .; ${join}`)],
-    [/^On that machine, keep this running: lockholm (.*)/, (words) => this.#own.start(words, / keeps HSMs at /)],
+    [
+      /^On that machine, keep this running: lockholm (.*)/,
+      (words) => this.#own.start(words, / keeps HSMs at /),
+    ],
     [
       /^On that machine: (.*)/,
       async (command) => {
@@ -122,7 +125,10 @@ class Reader {
       () => this.#own.run(`mv lockholm-secrets ${this.#values.REMOVABLE_DISK}; ${this.#lastTagCommand}`),
     ],
     [/^Have three people each run age-keygen/, () => this.#createAgeKeys()],
-    [/^Copy the new seal to that disk/, () => this.#server.run(`cp data/seal ${this.#values.REMOVABLE_DISK}`)],
+    [
+      /^Copy the new seal to that disk/,
+      () => this.#server.run(`cp data/seal ${this.#values.REMOVABLE_DISK}`),
+    ],
     [/^On your own machine, in a new folder: (.*)/, (command) => this.#own.run(command)],
     [/^Start Lockholm in that folder, with HTTPS \((.*?)\) .* bucket/, (tls) => this.#startOwnServer(tls)],
     [/^Copy the data to that server, and delete it here/, () => this.#moveData()],
@@ -132,7 +138,9 @@ class Reader {
     for (const person of [1, 2, 3]) {
       const file = join(this.#values.REMOVABLE_DISK ?? '', `${person}.key`);
       this.#values[`KEY_FILE_${person}`] = file;
-      this.#values[`PUBLIC_KEY_${person}`] = (await this.#own.run(`age-keygen -o ${file}; age-keygen -y ${file}`)).trim();
+      this.#values[`PUBLIC_KEY_${person}`] = (
+        await this.#own.run(`age-keygen -o ${file}; age-keygen -y ${file}`)
+      ).trim();
     }
   }
 

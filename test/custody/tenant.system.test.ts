@@ -325,7 +325,7 @@ test('a law can be declared for an account by its name alone', async () => {
   await createKey('acme', 'lent', allow(ids.partner, 'kms:Decrypt'));
   const { stdout } = await server.custody('report');
   assert.match(stdout, /partner, under CH law, can read alias\/lent/);
-  assert.doesNotMatch(stdout, /no party is called partner/);
+  assert.doesNotMatch(stdout, /nobody is called partner/);
   const Policy = policyOf(allow(ids.acme, 'kms:DescribeKey'));
   const created = await call('partner', 'kms:CreateKey', { Policy, BypassPolicyLockoutSafetyCheck: true });
   const asked = await server.custody('ask', 'partner', JSON.parse(created).KeyMetadata.Arn, '--json');

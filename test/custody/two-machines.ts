@@ -8,9 +8,11 @@ import { root } from '../clients/environment.ts';
 import { lockholmFunction, type Run, runShell } from '../support/documents.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';
 
-export const canCreateMachines = spawnSync('unshare', ['-n', 'ip', 'link', 'add', 'type', 'veth']).status === 0;
+export const canCreateMachines =
+  spawnSync('unshare', ['-n', 'ip', 'link', 'add', 'type', 'veth']).status === 0;
 
-const PATH = `${join(root, 'test', '.cache', 'venv', 'bin')}:${programEnvironment.PATH}`;
+/** The tests' usual `aws` hands its work to a shared process, which is outside the namespaces. */
+const awsFunction = `aws() { '${join(root, 'test', '.cache', 'venv', 'bin', 'python')}' -m awscli "$@"; }`;
 
 /** Resolves once the output of a program matches, and rejects if it ends before. */
 function outputUntil(child: ChildProcess, pattern: RegExp): Promise<void> {
@@ -37,13 +39,11 @@ async function createMachine(closing: AsyncDisposableStack, home: string, addres
   closing.defer(() => stop(holder));
   await outputUntil(holder, /up/);
   const enter = ['-t', String(holder.pid), '-n'];
-  const env: Record<string, string> = { ...programEnvironment, PATH, HOME: home };
-  delete env.AWS_CONFIG_FILE;
-  delete env.AWS_SHARED_CREDENTIALS_FILE;
+  const env: Record<string, string> = { ...programEnvironment, HOME: home };
   const attempt = (script: string): Promise<Run> =>
     runShell(`exec nsenter ${enter.join(' ')} bash -euo pipefail -c "$SCRIPT"`, {
       cwd: home,
-      env: { ...env, SCRIPT: `${lockholmFunction}\n${script}` },
+      env: { ...env, SCRIPT: `${lockholmFunction}\n${awsFunction}\n${script}` },
     });
   return {
     address,

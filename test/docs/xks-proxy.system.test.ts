@@ -105,10 +105,7 @@ test('a second server runs the printed aws commands, each group in a new shell',
   assert.match(await atHome(`xks revoke aws ${last}`), /its last credential/);
   assert.equal((await s3('GET', '/data/a')).status, 400);
   const { stdout } = await run('custody', 'ask', 'xks-provider', homeKey, '--steps');
-  assert.match(
-    stdout,
-    /^Not known\. AWS may have kept.*delete it there/ms,
-  );
+  assert.match(stdout, /^Not known\. AWS may have kept.*delete it there/ms);
 
   const withPort = await run(
     'key-store',

@@ -103,6 +103,35 @@ test('pages for users say "audit log", and have "journal" only as code', () => {
   assert.deepEqual(found, []);
 });
 
+/** New users did not understand these. The code and the reference pages, which define them, may use them. */
+const jargon =
+  /undeclared machine|as-its-blob|never-leaves|key engine|S3 root|own reach|its own order|\b(?:lineage|sole|kmsuser|(?<!third[- ])part(?:y|ies))\b/i;
+
+test('the command line, the console and the guides have no jargon', () => {
+  const withoutCode = (text: string) => text.replace(/\$\{.*\}|\{fact: [^}]*\}/g, '');
+  const texts = projectFiles().flatMap((path) => {
+    const of = (all: readonly string[]) => all.map((text) => ({ path, text }));
+    if (/^src\/(?:cli|core(?!\/shapes)|custody|settings)\/.*\.ts$/.test(path)) return of(printedText(path));
+    // The text of a component is not in quotes: it follows a tag, or has a line to itself.
+    if (/^console\/src\/.*\.tsx?$/.test(path))
+      return of([
+        ...printedText(path).filter((text) => !text.includes('by-party')),
+        ...(withoutComments(read(path)).match(/(?<=\w>)[^<>{}=;]+(?=<)|^ +[A-Z][a-z]* [^<>{}=;]+$/gm) ?? []),
+      ]);
+    if (!/^(?:README|docs\/(?:ideas|(?:try|use|operate)\/.*))\.md$/.test(path)) return [];
+    return of(
+      read(path)
+        .replace(/```[\s\S]*?```|`[^`]*`|\]\([^)]*\)/g, '')
+        .split('\n'),
+    );
+  });
+  assert.ok(texts.length > 1000, `only ${texts.length} texts were found`);
+  assert.deepEqual(
+    texts.filter(({ text }) => jargon.test(withoutCode(text))),
+    [],
+  );
+});
+
 test('a type that is named after a term of the glossary is declared once, and none is named Mark', () => {
   const terms = [...read('docs/reference/glossary.md').matchAll(/^\| \*\*([^*]+)\*\*/gm)].map(
     ([, term = '']) => term.toLowerCase().replaceAll(' ', ''),

@@ -46,7 +46,9 @@ export function AnswerPanel({ answer, tone = answer.Level, about, action, onAssu
         <p className="headline">
           <strong className={tone}>{Answer}.</strong> {Because} {Noticed}
         </p>
-        {answer.Caveats.map((caveat) => <p key={caveat}>{caveat}</p>)}
+        {answer.Caveats.map((caveat) => (
+          <p key={caveat}>{caveat}</p>
+        ))}
         {Assumed && !onAssumption && <p>{Assumed}</p>}
         {action}
       </div>

@@ -42,7 +42,7 @@ export function registerDeclare(custody: Command): void {
   const command = custody
     .command('declare')
     .description('declare who runs the server, on whose machine, and under which laws')
-    .option('--law <laws>', 'the law that you are under, such as DE; or NAME=LAW for another party', repeated)
+    .option('--law <laws>', 'the law that you are under, such as DE; or NAME=LAW for somebody else', repeated)
     .option('--provider <name>', `who rents the machine out, or ${NOBODY} if it is your own`)
     .option('--provider-law <laws>', 'the law of that company, such as US')
     .option('--machine <name>', 'which machine that is about (default: the server, or a tenant’s only one)')

@@ -4,7 +4,12 @@ import { printable } from '../../core/printable.ts';
 import type { ReportCustodyResponse } from '../../core/shapes/lockholm.ts';
 import { breachesOf, type Condition, ConditionError, parseCondition } from '../../custody/fail-if.ts';
 import { type PageExtras, reportPage } from '../../custody/html/page.ts';
-import { assumptionNotes, summaryWords, withDistinctAliases, worstParty } from '../../custody/report/overview.ts';
+import {
+  assumptionNotes,
+  summaryWords,
+  withDistinctAliases,
+  worstParty,
+} from '../../custody/report/overview.ts';
 import { type PackedReport, packReport, unpackReport } from '../../custody/report/packed.ts';
 import type { Report } from '../../custody/report/report.ts';
 import { mergePages, signedReportFile } from '../../custody/report/signed.ts';

@@ -259,7 +259,7 @@ export class Callers {
     return candidates.flatMap(({ party }) =>
       tied.has(party)
         ? []
-        : withBasis(assumed('nobody declared what this party has'), {
+        : withBasis(assumed('nobody declared what they have'), {
             fact: 'unproven',
             party,
             because,

@@ -160,7 +160,7 @@ function checkedFact(
 }
 
 const unknownParty = (name: string, parties: ReadonlySet<string>): CheckedFact => ({
-  because: `no party is called ${name}${didYouMean(name, [...parties])}`,
+  because: `nobody is called ${name}${didYouMean(name, [...parties])}`,
 });
 
 /** A text that names no law stays as it is, and rule 19 reads it as every law. */
@@ -175,7 +175,7 @@ function checkedOwner(fact: Fact & { readonly fact: 'party' }, parties: Readonly
   if (owner !== OWNER && parties.has(owner)) return { counts: fact };
   return {
     counts: { ...fact, owner: OPERATOR },
-    because: `an owner must be ${OPERATOR}, ${TENANT} or a declared party, and ${owner} is none of these`,
+    because: `an owner must be ${OPERATOR}, ${TENANT} or a declared name, and ${owner} is none of these`,
   };
 }
 

@@ -132,7 +132,7 @@ export const exposures = (
   );
 
 const unrecorded = ({ from }: AccessPeriod): Basis =>
-  assumed(`no parties are on record before ${toIsoTime(from)}, so those of that time are assumed`);
+  assumed(`no people are on record before ${toIsoTime(from)}, so those of that time are assumed`);
 
 function overlapFacts(
   material: string,

@@ -9,7 +9,9 @@ import { type Classes, type Coalition, minimalCoalitions, union } from './coalit
 export class TooManyWays extends Error {
   override readonly name = 'TooManyWays';
   constructor(atom: string) {
-    super(`more than ${MAX_WAYS} smallest coalitions for ${atom}: declare fewer people and companies with distinct facts`);
+    super(
+      `more than ${MAX_WAYS} smallest coalitions for ${atom}: declare fewer people and companies with distinct facts`,
+    );
   }
 }
 

@@ -21,7 +21,7 @@ interface Topic extends Omit<Assumption, 'names' | 'declare'> {
   readonly declare: (name: string) => string;
 }
 
-const ABOUT_LAWS = 'each party’s jurisdiction';
+const ABOUT_LAWS = 'everyone’s jurisdiction';
 
 /** Returns the options of `lockholm custody declare` that the main parties still need, the most important first. */
 export function missingOptions(all: readonly Assumption[]): readonly string[] {

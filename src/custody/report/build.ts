@@ -89,7 +89,7 @@ function judgedGroup(evidence: Evidence, judged: Subject): Group {
 }
 
 const lawHint = ({ parties }: Actor): string =>
-  `includes every party with no declared jurisdiction. To get a more exact answer, declare it for each: ${declareLaw(parties[0] ?? '')}`;
+  `includes everyone with no declared jurisdiction. To get a more exact answer, declare it for each: ${declareLaw(parties[0] ?? '')}`;
 
 function arrangementOf({ name, record, materials }: KeyHistory): ArrangementName {
   const inHsm = materials.some((material) => material.inHsm !== undefined);

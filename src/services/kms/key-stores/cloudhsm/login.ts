@@ -59,7 +59,10 @@ export async function connectToHsm(
 export async function logIn(connection: HsmConnection, password: string, alone: boolean): Promise<Login> {
   const { role, session } = await connection.call('login', { user: KMS_USER, password, alone });
   if (userRoles[role] !== 'crypto-user')
-    throw new HsmError('user-not-found', `KMS logs in as ${KMS_USER}, which is not a crypto user of the cluster`);
+    throw new HsmError(
+      'user-not-found',
+      `KMS logs in as ${KMS_USER}, which is not a crypto user of the cluster`,
+    );
   const { hsmId } = connection.peer;
   return { hsmId, connection, session: `${hsmId}/${session}` };
 }
