@@ -108,7 +108,7 @@ const jargon =
   /undeclared machine|as-its-blob|never-leaves|key engine|S3 root|own reach|its own order|\b(?:lineage|sole|kmsuser|(?<!third[- ])part(?:y|ies))\b/i;
 
 test('the command line, the console and the guides have no jargon', () => {
-  const withoutCode = (text: string) => text.replace(/\$\{.*\}|\{fact: [^}]*\}/g, '');
+  const withoutCode = (text: string) => text.replace(/\$\{[^`\n]*\}|\$\{[^`}]*|\{fact: [^}]*\}/g, '');
   const texts = projectFiles().flatMap((path) => {
     const of = (all: readonly string[]) => all.map((text) => ({ path, text }));
     if (/^src\/(?:cli|core(?!\/shapes)|custody|settings)\/.*\.ts$/.test(path)) return of(printedText(path));
