@@ -141,7 +141,7 @@ test('the HTML page of one key has the next step, and no internal names', async 
   assert.equal(code, 0, stderr);
   const page = await readFile(path, 'utf8');
   assertBalanced(page);
-  assert.match(page, /Next: encrypt the data again under a key in HSMs.*<code>lockholm key-store create/s);
+  assert.match(page, /Next: run Lockholm on your own machine.*lockholm custody declare --self-hosted yes/s);
   assert.match(page, /The operator’s staff is under /);
   // The text in <code> is for typing, and so has the names that commands and settings accept.
   const text = page.replaceAll(/<(style|code)>.*?<\/\1>|<[^>]*>/gs, ' ');
