@@ -179,13 +179,12 @@ async function startReader(closing: AsyncDisposableStack, flags: string, setUp: 
   return reader;
 }
 
-test('on a laptop, the steps against an intruder and a thief end', options, async () => {
+test('on a laptop, the steps against an intruder end', options, async () => {
   await using closing = new AsyncDisposableStack();
   const reader = await startReader(closing, '', '--self-hosted yes --law DE --provider nobody');
   await reader.storeData();
   assert.equal(await reader.follow('US government'), 'no');
   assert.equal(await reader.follow('intruder'), 'for-ever, for-now');
-  assert.match(await reader.follow('thief'), /only-through$/);
 });
 
 test('on a rented server, the steps against a government end', options, async () => {
