@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import { parseSignedFile, type SignedFile } from '../operator/custodians/documents.ts';
 import { needsReview } from '../platform/service/custodians/actions.ts';
 import type { OperatorName, OperatorOutput } from '../platform/service/operator/api.ts';
+import { showPromoted } from './backup/promote.ts';
 import { readText } from './custodians/files.ts';
 import { callUnchecked } from './operator-client.ts';
 import { collectArchive } from './orders/archive.ts';
@@ -12,6 +13,7 @@ import { addServerOptions } from './program.ts';
 import { submitFinding } from './review.ts';
 import { followRotation } from './seal/rotate.ts';
 import { showChanged } from './seal/show.ts';
+import { HOST_GIVEN_UP } from './volume/give-up-host.ts';
 
 /** `path` is the file of the request, or `-`. */
 type FollowUp<Output> = (output: Output, data: string, path: string) => Promise<void> | void;
@@ -41,6 +43,8 @@ const followUps: { readonly [Name in OperatorName]?: FollowUp<OperatorOutput<Nam
   ApproveSettings: () =>
     print('Settings that can be reloaded are in force. Restart the server for the others.'),
   ProduceOrder: ({ OrderId }, data, path) => collectArchive(data, OrderId, path),
+  GiveUpVolumeHost: () => print(HOST_GIVEN_UP),
+  PromoteServer: (promoted, data) => showPromoted(promoted, data),
   PutRules: () => print('The rules are in force.'),
   AddSealSlot: (state) => showChanged(state),
   RemoveSealSlot: (state) => showChanged(state),

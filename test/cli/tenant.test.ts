@@ -130,6 +130,25 @@ test('a Deny stops a user, and a federated session is always refused', async () 
   await assert.rejects(add(user), /explicit deny/);
 });
 
+test('a Deny of DeleteHsm or CreateHsm also stops giving up and restoring an HSM', async () => {
+  await clientOf(bank.root).iam('PutUserPolicy', {
+    UserName: 'administrator',
+    PolicyName: 'keep-hsms',
+    PolicyDocument: JSON.stringify({
+      Version: '2012-10-17',
+      Statement: [{ Effect: 'Deny', Action: ['cloudhsm:DeleteHsm', 'cloudhsm:CreateHsm'], Resource: '*' }],
+    }),
+  });
+  const api = clientOf(bank.administrator ?? assert.fail());
+  const ClusterId = 'cluster-22222222222';
+  await assert.rejects(
+    api.call(model, 'GiveUpHsm', { ClusterId, HsmId: 'hsm-22222222222' }),
+    /explicit deny/,
+  );
+  const restore = { ClusterId, AvailabilityZone: `${region}a`, BackupId: 'backup-22222222222' };
+  await assert.rejects(api.call(model, 'RestoreHsm', restore), /explicit deny/);
+});
+
 test('a machine belongs to one account, and its failure reveals nothing about the port', async () => {
   const HostId = randomUUID();
   const added = await add(shop.root, { HostId });
@@ -157,7 +176,7 @@ test('an account that is declared as root is a tenant, also if it was filed unde
     '{fact: party, party: shop, kind: root, owner: operator, declared-by: Ann, declared-at: 2026-12-17}';
   await writeFile(path('facts.yaml'), `facts:\n  - ${before}\n`);
   const { stdout } = await lockholm([
-    ...['custody', 'declare', '--root', 'shop,Ann', '--host', 'hsms', '--json'],
+    ...['custody', 'declare', '--root', 'shop,Ann', '--machine', 'hsms', '--json'],
     ...['--config', path('facts.yaml'), '--data', server.data],
   ]);
   const facts: readonly Record<string, string>[] = JSON.parse(stdout);

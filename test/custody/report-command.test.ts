@@ -87,7 +87,7 @@ test('the text report of one subject fits one screen of 80 columns', async () =>
       /^ {2}The provider +Yes, for ever +can take the key, unseen$/m,
       /^ {2}A government in the EU /m,
       /^ {2}Strangers +No /m,
-      /^Nobody declared .*^To declare it: lockholm custody declare --law operator=LAW --provider NAME$/ms,
+      /^Nobody declared .*^To declare it: lockholm custody declare --law LAW --provider NAME$/ms,
     ])
       assert.match(shown, wanted);
   // The letters of the JSON are in no text for people.
@@ -106,7 +106,7 @@ test('on request the report shows the details behind its verdicts', async () => 
     /arn:aws:iam::000000000000:root: 1 data keys in clear, 0 plaintexts/,
     /law\(staff, EU\), by <b>A<\/b>, 2026-11-24/,
     /^To get a more exact answer, declare$/m,
-    /who rents the machine out: .*\. Assumed: .*\.\s+- \{fact: provider, party: NAME, host: /,
+    /who rents the machine out: .*\. Assumed: .*\.\s+lockholm custody declare --machine \S+ --provider NAME/,
     /Valid at 20.* audit log: \d+ entries, head/,
   ])
     assert.match(stdout, wanted);
@@ -141,7 +141,7 @@ test('the HTML page of one key has the next step, and no internal names', async 
   assert.equal(code, 0, stderr);
   const page = await readFile(path, 'utf8');
   assertBalanced(page);
-  assert.match(page, /Next: encrypt the data again under a key in HSMs.*<code>lockholm key-store create/s);
+  assert.match(page, /Next: run Lockholm on your own machine.*lockholm custody declare --self-hosted yes/s);
   assert.match(page, /The operator’s staff is under /);
   // The text in <code> is for typing, and so has the names that commands and settings accept.
   const text = page.replaceAll(/<(style|code)>.*?<\/\1>|<[^>]*>/gs, ' ');
@@ -190,7 +190,7 @@ test('a matching failure condition has its own exit code, and unknown terms are 
     [2, ['intrudr for-now'], /Did you mean "intruder"\? An example/],
     [2, ['staff lonely'], /then one of for-ever, for-now, not-known, only-through\./],
     [2, ['staff no'], /then one of/],
-    [2, ['for-now'], /must be a party/],
+    [2, ['for-now'], /must name who could read/],
   ];
   for (const [expected, conditions, said] of codes) {
     const flags = conditions.flatMap((condition) => ['--fail-if', condition]);
@@ -205,7 +205,10 @@ test('a cell is explained by rules and facts, each with its basis', async () => 
   const { stdout, code } = await explain('--actor', 'service-account', '--question', 'material');
   assert.equal(code, 0);
   assert.match(stdout, /^arn:.*: service-account, material: Yes, for ever: can take the key, unseen\.$/m);
-  assert.match(stdout, /1\. They can read the memory of the key engine\. \[rule 4\]/);
+  assert.match(
+    stdout,
+    /1\. They can read the memory of the server’s process that holds the keys\. \[rule 4\]/,
+  );
   assert.match(stdout, /user account can act as the user .*\. \(enforced by the operating system on/);
   const json = JSON.parse((await explain('--actor', 'release', '--question', 'U', '--json')).stdout);
   assert.match(JSON.stringify(json.FromNextStart[0].Steps), /"Rule":18/);
@@ -253,10 +256,12 @@ test('an answer has the level, the path, who would notice, and one next step', a
   assert.deepEqual(lines, [
     'Yes, for ever. The hosting company can copy the key from this server’s memory. You would not notice.',
     '',
-    'Next: encrypt the data again under a key in HSMs on your own machine. The answer then becomes "Yes, for now".',
+    'This assumes that a provider runs the server. If you run it, say so with lockholm custody declare.',
+    '',
+    'Otherwise: run Lockholm on your own machine, and move the data there. The answer then becomes "No". For the commands, add --steps.',
   ]);
   const full = (await ask('our hosting company', arn, '--steps', '--why')).lines.join('\n');
-  assert.match(full, /\d\. lockholm key-store create .*They can control the machine.*what is possible/s);
+  assert.match(full, /\d\. On your own machine, .*They can control the machine.*what is possible/s);
   for (const [who, start] of [
     [
       'a thief',

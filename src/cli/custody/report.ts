@@ -4,16 +4,22 @@ import { printable } from '../../core/printable.ts';
 import type { ReportCustodyResponse } from '../../core/shapes/lockholm.ts';
 import { breachesOf, type Condition, ConditionError, parseCondition } from '../../custody/fail-if.ts';
 import { type PageExtras, reportPage } from '../../custody/html/page.ts';
-import { withDistinctAliases, worstParty } from '../../custody/report/overview.ts';
+import {
+  assumptionNotes,
+  summaryWords,
+  withDistinctAliases,
+  worstParty,
+} from '../../custody/report/overview.ts';
 import { type PackedReport, packReport, unpackReport } from '../../custody/report/packed.ts';
 import type { Report } from '../../custody/report/report.ts';
 import { mergePages, signedReportFile } from '../../custody/report/signed.ts';
 import { replaceFileDurably } from '../../platform/files/durable-file.ts';
+import { commandLine, type Target } from '../command-line.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { print, printJson, printNotice } from '../output.ts';
 import { progressLine } from '../progress.ts';
 import { addCustodyOptions, type CustodyOptions, callCustody } from './connection.ts';
-import { answerLines, reportText } from './text.ts';
+import { reportText } from './text.ts';
 
 interface Options extends CustodyOptions {
   readonly html?: string;
@@ -32,13 +38,13 @@ export function registerReport(custody: Command): void {
       '[subject]',
       'a key (id, ARN, alias/NAME), a bucket, an object (s3://BUCKET/KEY), a volume, a snapshot or an HSM cluster (its id); without it, everything',
     )
-    .description('can they read it without you? the answer for each party, on one screen')
-    .option('--details', 'also show every party, each question separately, history, cost, declarations')
+    .description('can they read it without you? the answers for the provider, governments and others')
+    .option('--details', 'also show everyone else, each question separately, history, cost, declarations')
     .option('--html <file>', 'write the report as a self-contained HTML page')
     .option('--signed <file>', 'write the report with the server’s signature, for lockholm custody verify')
     .option(
       '--fail-if <condition>',
-      "exit with 3 if this condition is met: 'PARTY LEVEL' or worse, such as 'US government for-now'; may be repeated",
+      "exit with 3 if this condition is met: 'WHO LEVEL' or worse, such as 'US government for-now'; may be repeated",
       (value: string, before: readonly string[]) => [...before, value],
       [],
     );
@@ -61,14 +67,17 @@ export function registerReport(custody: Command): void {
 
 const PIPE_WIDTH = 120;
 
-/** Prints the answers for one subject, without what the report says about the whole server. */
-export async function printAnswers(options: CustodyOptions, subject: string): Promise<void> {
-  const report = withDistinctAliases(await fetchReport(options, subject));
-  print(
-    answerLines(report, process.stdout.columns ?? PIPE_WIDTH, options)
-      .join('\n')
-      .trimEnd(),
-  );
+/** Prints one line about a subject: who can read it, and the command that says more. */
+export async function printSummary(options: CustodyOptions, subject: string, target: Target): Promise<void> {
+  const { subjects, warnings, omitted } = await fetchReport(options, subject);
+  for (const warning of warnings) printNotice(`WARNING: ${printable(warning)}`);
+  const [found] = subjects;
+  if (found === undefined) throw new Failure(omitted[0]?.reason ?? `${subject} is not in the report.`);
+  const name = found.aliases[0] ?? found.name;
+  print(printable(`${summaryWords(found)} More: ${commandLine(target, 'custody', 'report', name)}`));
+  // The line leaves out who gets a "No", so only an answer of "Only through" needs the caveats.
+  if (found.answers.some(({ isMain, level }) => isMain && level === 'only-through'))
+    for (const caveat of assumptionNotes([found])) print(printable(caveat));
 }
 
 function parseFailIf(text: string): Condition {

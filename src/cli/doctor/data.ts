@@ -1,13 +1,14 @@
 /** Checks that the data would survive the loss of a disk, and that the thief of one could not read it. */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { parseDocument } from 'yaml';
 import { readLastDrill } from '../../backup/drill-record.ts';
 import { DAY_MS } from '../../core/clock.ts';
-import { namesOf } from '../../custody/report/party-names.ts';
 import { isBucketUrl } from '../../platform/bucket/settings.ts';
 import { isInMemory, shareDisk } from '../../platform/files/disks.ts';
 import { openingSlots, otherSeals, type SealState } from '../../seal/state.ts';
 import type { Settings } from '../../settings/settings.ts';
+import { recoveryFiles, SEAL_COPY, SETTINGS_COPY } from '../init/recovery-folder.ts';
 import { quoteForShell } from '../output.ts';
 import { type Check, type Checkup, needsServer, note, problem } from './check.ts';
 
@@ -68,6 +69,27 @@ const sealCopy: Check = (checkup) => {
   ];
 };
 
+/** A restore with other values of these would use an outdated backup, or none. */
+const PLACES_OF_DATA = ['backup', 'backup-endpoint', 'store'];
+
+/** `lockholm init --restore` needs these copies. They can be compared only while their disk is connected. */
+const recoveryCopies: Check = ({ settings, file }) => {
+  const { recoveryFolder: folder } = settings;
+  if (folder === null || !existsSync(join(folder, SEAL_COPY))) return false;
+  const files = [...(file ? [{ copy: SETTINGS_COPY, path: file }] : []), ...recoveryFiles(settings)];
+  return files.map(({ copy: name, path }) => {
+    const copy = join(folder, name);
+    const renew = `install -m 600 ${quoteForShell(path)} ${quoteForShell(copy)}`;
+    if (!existsSync(path)) return false;
+    if (!existsSync(copy)) return problem(`A restore needs ${path}, which has no copy in ${folder}.`, renew);
+    const [present, copied] = [readFileSync(path), readFileSync(copy)];
+    if (present.equals(copied)) return false;
+    const places = (text: Buffer) => PLACES_OF_DATA.map((key) => parseDocument(String(text)).get(key)).join();
+    const level = name === SETTINGS_COPY && places(present) === places(copied) ? note : problem;
+    return level(`${copy} differs from ${path}, so a restore would undo that change.`, renew);
+  });
+};
+
 const hasChanged = ({ Generation, Slots, RemovedSlots }: SealState): boolean =>
   Generation > 1 || Slots.length + RemovedSlots.length > 1;
 
@@ -89,19 +111,22 @@ const backup: Check = ({ settings: { backup: path, data, store }, set }) => {
   return store === null && shareDisk(path, data) && problem(`${path} is on the same disk as the data.`, mend);
 };
 
+/** These are notes, because only the owner of the HSMs can mend them. */
 const hsmBackup: Check = (checkup) => {
   if (checkup.status === undefined) return needsServer(checkup);
-  const ids = checkup.status.HsmClusters.filter(({ Elsewhere }) => Elsewhere).map(
-    ({ ClusterId }) => ClusterId,
+  const { HsmClusters, KeyStores } = checkup.status;
+  const unsent = HsmClusters.flatMap(({ ClusterId, NotSent }) => {
+    const store = KeyStores.find((each) => each.ClusterId === ClusterId);
+    const name = store
+      ? `key store ${store.CustomKeyStoreName} of ${store.AccountId} (${ClusterId})`
+      : ClusterId;
+    return NotSent === undefined ? [] : `No backup of this server has the keys of ${name}. ${NotSent}`;
+  });
+  const full = KeyStores.filter(({ RefusesNewKeys }) => RefusesNewKeys).map(
+    ({ CustomKeyStoreName, AccountId }) =>
+      `The key store ${CustomKeyStoreName} of ${AccountId} cannot take new keys, which needs two active HSMs in different zones.`,
   );
-  return (
-    ids.length > 0 &&
-    note(
-      `No backup of this server has the keys in HSMs on other machines, such as those of tenants: ${namesOf(ids)}. ` +
-        'The owners of those machines must copy their folder hsm-backups. To write a new backup there:',
-      checkup.command('hsm', 'backup'),
-    )
-  );
+  return [...unsent, ...full].map((text) => note(text, checkup.command('status')));
 };
 
 const drill: Check = async ({ settings, seals, command }) => {
@@ -143,6 +168,7 @@ export const dataChecks = {
   data: dataFolder,
   seal,
   'seal-copy': sealCopy,
+  recovery: recoveryCopies,
   backup,
   'hsm-backup': hsmBackup,
   drill,

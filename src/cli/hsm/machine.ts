@@ -1,9 +1,11 @@
 import type { Command } from 'commander';
+import { NOBODY } from '../../core/laws.ts';
 import * as model from '../../core/shapes/lockholm.ts';
 import { addressText } from '../../hsm/client/address.ts';
 import { ApiClient } from '../api-client.ts';
 import { print, printFacts, printJson } from '../output.ts';
 import { addTaskOptions, type TaskOptions } from '../task.ts';
+import { giveUpMachine } from './give-up.ts';
 
 export function registerMachines(hsm: Command): void {
   const machine = hsm
@@ -16,6 +18,13 @@ export function registerMachines(hsm: Command): void {
       .description('remove a machine that has no HSMs')
       .argument('<id>', 'its id in the list'),
   ).action(remove);
+  addTaskOptions(
+    machine
+      .command('give-up')
+      .description('give up a lost machine and its HSMs; it is refused if it returns')
+      .argument('<id>', 'its id in the list')
+      .option('--yes', 'do not ask'),
+  ).action(giveUpMachine);
 }
 
 async function list(options: TaskOptions): Promise<void> {
@@ -24,12 +33,17 @@ async function list(options: TaskOptions): Promise<void> {
   if (listed.Machines.length === 0)
     return print('The account has no machine. To add one, run there: lockholm hsm host --profile NAME');
   printFacts(
-    listed.Machines.map(({ MachineId, Address, Port, Zones, Connected, Problem, AddedBy, Added }) => [
-      MachineId,
-      `${addressText({ host: Address, port: Port })}, for ${Zones.join(', ') || 'any zone'}`,
-      Connected ? 'connected' : (Problem ?? 'not connected'),
-      `added by ${AddedBy} at ${new Date(Added).toISOString()}`,
-    ]),
+    listed.Machines.map(
+      ({ MachineId, Address, Port, Zones, Connected, Problem, AddedBy, Added, Provider, GivenUp }) => [
+        MachineId,
+        `${addressText({ host: Address, port: Port })}, for ${Zones.join(', ') || 'any zone'}`,
+        Connected ? 'connected' : GivenUp === undefined ? (Problem ?? 'not connected') : 'given up',
+        `added by ${AddedBy} at ${new Date(Added).toISOString()}`,
+        Provider === NOBODY
+          ? 'your own'
+          : `rented from ${Provider ?? 'an unknown company, until you declare it'}`,
+      ],
+    ),
   );
 }
 

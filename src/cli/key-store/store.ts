@@ -44,7 +44,7 @@ export const settledStore = (api: ApiClient, name: string): Promise<DescribedKey
     () => requireStore(api, name),
     ({ ConnectionState: state, CloudHsmClusterId: id }) =>
       state === 'CONNECTING' || state === 'DISCONNECTING'
-        ? `The key store is ${state}. If an HSM is locked: lockholm hsm unlock --cluster-id ${id}`
+        ? `The key store is ${state}. If an HSM is locked: lockholm hsm unlock --cluster-id ${id}\nIf one is lost for good: lockholm hsm give-up HSM-ID`
         : undefined,
   );
 

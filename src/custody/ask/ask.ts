@@ -57,13 +57,13 @@ function withoutAdvice({ level, through, judged, actor }: Standing): string {
   if (groupOfActor(judged, actor) === 'yours') return 'It acts for you, so your own policies decide.';
   if (level === 'no')
     return actor.kind === 'authority'
-      ? 'This covers its own orders. It could still ask another country to order you.'
+      ? 'It could still ask the government of another country to order you.'
       : '';
   if (judged.world.each('disclosed').some(({ party }) => actor.parties.includes(party)))
     return 'A disclosure cannot be undone.';
   const isYou = (party: string) => judged.parties.kind(party) === TENANT;
   if (through === 'order' && governmentUnder(judged, UNDECLARED_LAW).parties.some(isYou))
-    return 'Your own law is not declared, so every law counts. Declare it with lockholm custody law.';
+    return 'Your own law is not declared, so every law counts. Declare it with lockholm custody declare --law COUNTRY.';
   const doubt = level === 'not-known' ? doubtOf(judged, actor.parties) : undefined;
   return doubt?.settle ?? 'No change would improve this while you use the data.';
 }

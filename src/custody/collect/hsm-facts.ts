@@ -1,5 +1,6 @@
 /** The interface through which collectors query HSM clusters and custom key stores. clusters.ts implements it. */
 import type { AccountId, AccountRegion } from '../../core/ids.ts';
+import type { MachineProvider } from '../../services/cloudhsm/index.ts';
 import type { Names } from './names.ts';
 
 export interface HsmMember {
@@ -25,6 +26,8 @@ export interface HsmBackup {
   readonly onDataDisk: boolean;
   /** Whether the backup was created in unattended mode. If so, the host's seal opens it even after a mode change. */
   readonly sealOpens: boolean;
+  /** Set for an image from another machine, whose seal `sealOpens` then refers to. `host` is as above. */
+  readonly madeOn?: { readonly host: string | undefined; readonly hasRecoveryKey: boolean };
 }
 
 /** A machine on which the unlock code and the administrator's password were saved. */
@@ -57,6 +60,10 @@ export interface ClaimedMachine {
   /** The caller's ARN, and the time in milliseconds since the epoch. */
   readonly by: string;
   readonly time: number;
+  /** Who the account says rents it out. Absent if that is not declared. */
+  readonly provider?: MachineProvider | undefined;
+  /** The companies that it has named before. */
+  readonly formerProviders?: readonly MachineProvider[];
 }
 
 export interface HsmCluster {

@@ -5,20 +5,25 @@ import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../../../core/errors.ts';
+import { NOBODY } from '../../../core/laws.ts';
 import * as model from '../../../core/shapes/lockholm.ts';
 import { addressText } from '../../../hsm/client/address.ts';
 import { isOwnAddress } from '../../../hsm-host/own-address.ts';
 import { ApiClient, ApiFailure } from '../../api-client.ts';
 import type { ProfileOptions } from '../../api-profile.ts';
 import { commandLine } from '../../command-line.ts';
+import { providerIn } from '../../custody/declare-tenant.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { printNotice } from '../../output.ts';
 import type { Stopped } from '../../serve.ts';
+import { ignoreError } from '../../task.ts';
 
 export interface AddOptions extends ProfileOptions {
   readonly listen?: string;
   readonly address?: string;
   readonly zones?: string;
+  readonly provider?: string;
+  readonly providerLaw?: string;
 }
 
 export interface RunningHost {
@@ -33,6 +38,12 @@ export interface RunningHost {
   readonly stopped: Promise<Stopped>;
 }
 
+/** The steps of `--restore` around the addition of the machine. */
+export interface Replacement {
+  giveUp(): Promise<void>;
+  restore(address: string): Promise<string>;
+}
+
 const DEFAULT_PORT = 2220;
 const CONNECT_MS = 45_000;
 const POLL_MS = 500;
@@ -40,9 +51,10 @@ const RETRY_MS = 5_000;
 
 /** Returns the host's default flags, and a function that adds it and returns what to print. Undefined without a profile. */
 export async function planMachine(options: AddOptions) {
+  const provider = providerIn(options);
   if (options.profile === undefined) {
-    if ((options.address ?? options.zones) === undefined) return undefined;
-    throw new Failure('--address and --zones need --profile.', EXIT_USAGE);
+    if ((options.address ?? options.zones ?? provider) === undefined) return undefined;
+    throw new Failure('--address, --zones and --provider need --profile.', EXIT_USAGE);
   }
   const api = await ApiClient.open(options);
   const { protocol, hostname, origin } = api.endpoint;
@@ -55,10 +67,11 @@ export async function planMachine(options: AddOptions) {
     defaults: isSet
       ? {}
       : { listen: addressText({ host: await addressTowards(hostname), port: DEFAULT_PORT }) },
-    add: (host: RunningHost): Promise<string> =>
-      addMachine(api, host, options).catch(async (error: unknown) => {
+    add: (host: RunningHost, replacement?: Replacement): Promise<string> =>
+      addMachine(api, host, options, replacement).catch(async (error: unknown) => {
         // Existing HSMs must start again even while the server is down, or after the profile's key was replaced.
-        if (host.hasHadHsms) {
+        const isGivenUp = error instanceof ApiFailure && error.code === 'MachineGivenUpException';
+        if (host.hasHadHsms && !isGivenUp && replacement === undefined) {
           if (isOutage(error)) void addLater(api, host, options);
           return unconfirmed(error);
         }
@@ -89,16 +102,26 @@ async function addLater(api: ApiClient, host: RunningHost, options: AddOptions):
 async function addMachine(
   api: ApiClient,
   host: RunningHost,
-  { address, zones, profile }: AddOptions,
+  { address, zones, profile, ...answers }: AddOptions,
+  replacement?: Replacement,
 ): Promise<string> {
   const colon = host.address.lastIndexOf(':');
   const named = await resolveName(address ?? host.address.slice(0, colon));
   const Address = ['0.0.0.0', '::'].includes(named) ? await addressTowards(api.endpoint.hostname) : named;
   const Port = Number(host.address.slice(colon + 1));
-  const { MachineId } = await api.call(model, 'AddHsmMachine', {
-    ...{ Address, Port, HostId: host.hostId, Key: host.key.toString('hex') },
-    ...(zones !== undefined && { Zones: zones.split(',') }),
-  });
+  const add = () =>
+    api.call(model, 'AddHsmMachine', {
+      ...{ Address, Port, HostId: host.hostId, Key: host.key.toString('hex') },
+      ...(zones !== undefined && { Zones: zones.split(',') }),
+    });
+  if (replacement !== undefined) {
+    // The lost machine has these zones. Any other refusal, such as of the address, must come before giving it up.
+    await add().catch(ignoreError('ConflictException'));
+    await replacement.giveUp();
+  }
+  const { MachineId } = await add();
+  const provider = providerIn(answers);
+  if (provider) await api.call(model, 'DeclareHsmMachine', { MachineId, ...provider });
   printNotice(`Waiting for the server to connect to ${addressText({ host: Address, port: Port })}...`);
   const machine = await awaitConnection(api, MachineId, host);
   if (!machine?.Connected) {
@@ -108,12 +131,19 @@ async function addMachine(
     );
   }
   const hsmsOn = isOwnAddress(Address) ? [] : ['--hsms-on', Address, '--secrets-on', 'hsms'];
+  const next = `Next, on this machine:\n  ${commandLine({ profile }, 'key-store', 'create', 'my-store', ...hsmsOn)}`;
   return [
-    `The server is connected. Your account's new HSMs run here, on the ports from ${Port + 1}. Next, on this machine:`,
-    `  ${commandLine({ profile }, 'key-store', 'create', 'my-store', ...hsmsOn)}`,
+    `The server is connected. Your account's new HSMs run here, on the ports from ${Port + 1}.`,
+    (await replacement?.restore(Address)) ?? next,
     ...(machine.OnServer
       ? ["This is one of the server's machines, so the custody report counts it as the operator's."]
       : []),
+    ...(machine.OnServer || machine.Provider !== undefined
+      ? []
+      : [
+          'Custody answers count this machine as rented, under any law. If it is your own:',
+          `  ${commandLine({ profile }, 'custody', 'declare', '--machine', MachineId, '--provider', NOBODY)}`,
+        ]),
   ].join('\n');
 }
 

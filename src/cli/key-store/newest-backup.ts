@@ -1,0 +1,171 @@
+/** Finds the newest backup of a cluster, and opens it with the secrets at hand. It changes nothing, and calls no HSM. */
+import { X509Certificate } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { decryptBytes } from '../../core/age.ts';
+import * as cloudhsm from '../../core/shapes/cloudhsmv2.ts';
+import * as model from '../../core/shapes/lockholm.ts';
+import { checkBackup, checkBackupHeader, clusterOfBackup } from '../../hsm/client/backup.ts';
+import { HsmError } from '../../hsm/protocol/errors.ts';
+import type { ApiClient } from '../api-client.ts';
+import { Failure } from '../failure.ts';
+import { ADMIN } from '../hsm/cluster-profile.ts';
+import { allPages } from '../task.ts';
+import type { ClusterSecrets } from './secrets.ts';
+
+export interface OpenedBackup {
+  readonly id: string;
+  /** For messages. */
+  readonly source: string;
+  /** Undefined for HSMs on the operator's machines, whose backups tenants do not get. Only its header was opened. */
+  readonly blob: Buffer | undefined;
+  /** The file of the recovery key that opened it. */
+  readonly recoveryKeyFile?: string;
+  /** The cluster's CA in PEM, which the secrets vouch for. */
+  readonly trustAnchor: string;
+  /** The ids of the key store's KMS keys, and of those that the backup lacks. */
+  readonly keys: readonly string[];
+  readonly missingKeys: readonly string[];
+}
+
+type Found = Pick<OpenedBackup, 'id' | 'source' | 'recoveryKeyFile'> & { readonly blob: Buffer };
+
+/** `from` is a folder with backups, which is then used instead of the server's. Rejects with a Failure of one sentence. */
+export async function openNewestBackup(
+  api: ApiClient,
+  clusterId: string,
+  secrets: ClusterSecrets,
+  from: string | undefined,
+): Promise<OpenedBackup> {
+  const {
+    Image: image,
+    KeyIds: keys,
+    NewerKeyIds,
+    Problem,
+  } = await api.call(model, 'GetHsmImage', { ClusterId: clusterId });
+  if (from !== undefined)
+    return openWhole(await findFile(api, clusterId, from, image), clusterId, secrets, keys);
+  if (image === undefined || image.Target === 'folder')
+    throw new Failure(
+      image === undefined
+        ? `The server's backup does not have ${clusterId}: name your copy of the folder hsm-backups with --from. ${Problem}`
+        : `The backups of ${clusterId} are in the --backup-folder of its machine: name that folder with --from.`,
+    );
+  const source = `the server's backup of ${new Date(image.Created).toISOString()}`;
+  if (image.Target === 'recovery-key')
+    return openWhole(await decryptImage(api, clusterId, image, secrets, source), clusterId, secrets, keys);
+  explainingErrors(source, clusterId, () => checkBackupHeader(Buffer.from(image.Part), secrets.unlockCode));
+  const { trustAnchor } = secrets;
+  return { id: image.BackupId, source, blob: undefined, trustAnchor, keys, missingKeys: NewerKeyIds };
+}
+
+/** An image has at most 65 MiB. A hostile server could send parts without end. */
+const MAX_PARTS = 32;
+
+async function decryptImage(
+  api: ApiClient,
+  ClusterId: string,
+  first: model.HsmImage,
+  { recoveryKeys }: ClusterSecrets,
+  source: string,
+): Promise<Found> {
+  const key = recoveryKeys.find(({ recipient }) => recipient === first.Recipient);
+  if (key === undefined)
+    throw new Failure(
+      `The secrets lack the recovery key of the machine of ${ClusterId}, whose public key is ${first.Recipient}.`,
+    );
+  const parts = [first.Part];
+  for (let Offset = first.NextOffset; Offset !== undefined && parts.length < MAX_PARTS; ) {
+    const { Image: next } = await api.call(model, 'GetHsmImage', { ClusterId, Offset });
+    if (next?.BackupId !== first.BackupId)
+      throw new Failure(`${ClusterId} was backed up again during the download: run the command again.`);
+    parts.push(next.Part);
+    Offset = next.NextOffset;
+  }
+  const blob = await decryptBytes(key.identity, Buffer.concat(parts));
+  if (blob === undefined) throw new Failure(`The image of ${ClusterId} in ${source} is damaged.`);
+  return { id: first.BackupId, source, blob: Buffer.from(blob), recoveryKeyFile: key.file };
+}
+
+/** A backup folder has one file for each cluster, and a copy of `hsm-backups` one for each backup. */
+async function findFile(
+  api: ApiClient,
+  clusterId: string,
+  folder: string,
+  image: model.HsmImage | undefined,
+): Promise<Found> {
+  const backups = await allPages(async (NextToken) => {
+    const Filters = { clusterIds: [clusterId], states: ['READY'] };
+    const page = await api.call(cloudhsm, 'DescribeBackups', { Filters, ...(NextToken && { NextToken }) });
+    return [page.Backups, page.NextToken];
+  });
+  // The ids become file names.
+  const ids = backups.flatMap(({ BackupId = '' }) => (isBackupId(BackupId) ? BackupId : []));
+  const latest = image?.Target === 'folder' ? image.BackupId : ids[0];
+  const name = [clusterId, ...ids].find((each) => existsSync(join(folder, each)));
+  const id = name === clusterId ? latest : name;
+  if (name === undefined || id === undefined) throw new Failure(`${folder} has no backup of ${clusterId}.`);
+  return { id, source: join(folder, name), blob: await readFile(join(folder, name)) };
+}
+
+export const isBackupId = (text: string): boolean => /^backup-[2-7a-zA-Z]{11,16}$/.test(text);
+
+async function openWhole(
+  found: Found,
+  clusterId: string,
+  secrets: ClusterSecrets,
+  keys: readonly string[],
+): Promise<OpenedBackup> {
+  const { source, blob } = found;
+  const backup = explainingErrors(source, clusterId, () => {
+    const named = clusterOfBackup(blob);
+    if (named !== clusterId) throw new Failure(`${source} is a backup of ${named}, not of ${clusterId}.`);
+    return checkBackup(blob, secrets.unlockCode);
+  });
+  // After a renewal, the secrets may still have the first CA.
+  const isKnown =
+    backup.trustAnchor.trim() === secrets.trustAnchor.trim() ||
+    isIssuedBy(backup.clusterCertificate, secrets.trustAnchor);
+  if (!isKnown) throw new Failure(`customerCA.crt is not the CA of ${clusterId} in ${source}.`);
+  if (!(await backup.hasPassword(ADMIN, await secrets.password())))
+    throw new Failure(`The password is not the one that ${ADMIN} of ${clusterId} has in ${source}.`);
+  const labels = new Set(backup.keys.flatMap(({ label, owner }) => (owner === 'kmsuser' ? label : [])));
+  return {
+    ...found,
+    trustAnchor: backup.trustAnchor,
+    keys,
+    missingKeys: keys.filter((id) => !labels.has(id)),
+  };
+}
+
+/** Whether the CA has signed the certificate. Both are PEM, and may be malformed. */
+export function isIssuedBy(certificate: string, authority: string): boolean {
+  try {
+    return new X509Certificate(certificate).verify(new X509Certificate(authority).publicKey);
+  } catch {
+    return false;
+  }
+}
+
+function explainingErrors<T>(source: string, clusterId: string, open: () => T): T {
+  try {
+    return open();
+  } catch (error) {
+    if (!(error instanceof HsmError)) throw error;
+    throw new Failure(
+      error.code === 'wrong-credential'
+        ? `The unlock code is not the one that opens ${clusterId} in ${source}.`
+        : `The backup of ${clusterId} in ${source} is damaged: ${error.message}.`,
+    );
+  }
+}
+
+const NAMED = 10;
+
+/** Returns a sentence that says which KMS keys the backup has. */
+export function keysText({ keys, missingKeys: missing }: OpenedBackup): string {
+  if (missing.length === 0) return `It has every KMS key of the store (${keys.length}).`;
+  const more = missing.length > NAMED ? ` and ${missing.length - NAMED} more` : '';
+  return `It LACKS ${missing.length} of ${keys.length} KMS keys: ${missing.slice(0, NAMED).join(', ')}${more}.`;
+}

@@ -1,0 +1,106 @@
+/** Makes every HSM of a cluster active: it unlocks those that are locked or restored, and approves those that join. */
+import type * as cloudhsm from '../../core/shapes/cloudhsmv2.ts';
+import { addressText } from '../../hsm/client/address.ts';
+import { type HsmAddress, HsmConnection } from '../../hsm/client/connection.ts';
+import { unlock } from '../../hsm/client/unlock.ts';
+import { identityFingerprint } from '../../hsm/protocol/chain.ts';
+import { HsmError } from '../../hsm/protocol/errors.ts';
+import { type HsmState, hsmStates } from '../../hsm/protocol/values.ts';
+import type { ApiClient } from '../api-client.ts';
+import { Failure } from '../failure.ts';
+import { adviseOnError } from '../hsm/advice.ts';
+import { anchorPath } from '../hsm/cluster-profile.ts';
+import { connectToHsm } from '../hsm/connect.ts';
+import { lastSeenGeneration } from '../hsm/generations.ts';
+import { joiningIdentity } from '../hsm/member/approve.ts';
+import { parseAddress } from '../hsm/selection.ts';
+import { fetchUnverifiedIdentity } from '../hsm/unverified-identity.ts';
+import { poll, showStep } from '../task.ts';
+import { type AsAdmin, describeCluster, hsmText, trustedAddress } from './cluster.ts';
+
+export interface Opening {
+  readonly api: ApiClient;
+  readonly clusterId: string;
+  readonly data: string;
+  /** See `trustedAddress`. */
+  readonly hsmsOn: string | undefined;
+  readonly code: string;
+  readonly asAdmin: AsAdmin;
+}
+
+/** The cluster MUST have a saved profile. Rejects with a Failure that names the HSMs which did not become active. */
+export async function openHsms(opening: Opening): Promise<void> {
+  const approved = new Set<string>();
+  const step = async (): Promise<readonly cloudhsm.Hsm[]> => {
+    const { Hsms = [] } = await describeCluster(opening.api, opening.clusterId);
+    const waiting = Hsms.filter(({ State }) => State !== 'ACTIVE');
+    for (const hsm of waiting) {
+      const id = hsm.HsmId ?? '';
+      const state = await stateAt(reportedAddress(hsm, opening.hsmsOn));
+      if (state === 'locked') await unlockHsm(hsm, opening);
+      if (state !== 'joining' || waiting.length === Hsms.length || approved.has(id)) continue;
+      await approveHsm(hsm, opening);
+      approved.add(id);
+    }
+    return waiting;
+  };
+  await poll(step, (waiting) => (waiting.length === 0 ? undefined : waiting.map(hsmText).join('\n')));
+}
+
+const reportedAddress = ({ EniIp = '' }: cloudhsm.Hsm, host: string | undefined): HsmAddress => ({
+  ...parseAddress(EniIp),
+  ...(host?.includes(',') === false && { host }),
+});
+
+async function connectUnverified(address: HsmAddress): Promise<HsmConnection> {
+  const identity = identityFingerprint(await fetchUnverifiedIdentity(address));
+  return HsmConnection.connect({ address, trust: { identity } });
+}
+
+/** Returns undefined if no HSM answers yet. The answer only selects the next step, which authenticates the HSM. */
+async function stateAt(address: HsmAddress): Promise<HsmState | undefined> {
+  try {
+    const connection = await connectUnverified(address);
+    return hsmStates[(await connection.call('info', {}).finally(() => connection.close())).state];
+  } catch (error) {
+    if (error instanceof HsmError) return undefined;
+    throw error;
+  }
+}
+
+/**
+ * An HSM that restores a backup has no certificate until it is unlocked, and gets the key of that backup. So it must be
+ * on this machine, or on one that the user has named. Such a connection is never given the key of an HSM's store.
+ */
+async function unlockHsm(hsm: cloudhsm.Hsm, { clusterId, data, hsmsOn, code }: Opening): Promise<void> {
+  const address = reportedAddress(hsm, hsmsOn);
+  const selection = { clusterId, data, trustAnchor: anchorPath(clusterId), allowExpired: true } as const;
+  const connection = await connectToHsm({ address }, selection, true).then(
+    (connected) => connected.connection,
+    (error: unknown) => {
+      if (hsm.State !== 'CREATE_IN_PROGRESS') throw error;
+      return connectUnverified(trustedAddress(hsm, hsmsOn));
+    },
+  );
+  showStep(`Unlocking ${hsm.HsmId}`);
+  try {
+    await unlock(connection, code, { seen: await lastSeenGeneration(connection.peer.hsmId) });
+  } catch (error) {
+    if (error instanceof HsmError && error.code === 'wrong-credential')
+      throw new Failure(`The unlock code is not the one that opens ${hsm.HsmId} of ${clusterId}.`);
+    throw adviseOnError(error, addressText(address));
+  } finally {
+    connection.close();
+  }
+}
+
+async function approveHsm(hsm: cloudhsm.Hsm, { hsmsOn, asAdmin }: Opening): Promise<void> {
+  const [hsmId = '', address] = [hsm.HsmId, trustedAddress(hsm, hsmsOn)];
+  showStep(`Approving ${hsmId} at ${addressText(address)}`);
+  const identity = await joiningIdentity({ address }, hsmId);
+  await asAdmin(async ({ connection }) => {
+    const { members } = await connection.call('listMembers', {});
+    if (!members.some((member) => member.hsmId === hsmId))
+      await connection.call('approveMember', { hsmId, identity });
+  });
+}
