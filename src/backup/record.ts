@@ -26,10 +26,9 @@ export interface BackupRecord {
   readonly completed?: number;
   /** Absent if the backup holds nothing. */
   readonly holds?: BackupFacts;
-  /** A repository's retention in days, the number of its oldest point, and its place. */
+  /** A repository's retention in days, and the number of its oldest point. */
   readonly days?: number;
   readonly firstPoint?: number;
-  readonly onDataDisk?: boolean;
   /** The repository has had a point of this generation of the seal. It is absent before the first rotation. */
   readonly seal?: number;
   /** The last timeline that has written to the repository, and its first point. It is absent until a restored server writes. */

@@ -15,7 +15,7 @@ import {
 } from './init/preflight.ts';
 import { type Answers, questions, unaskedSettings } from './init/questions.ts';
 import { nodeSteps, type Step, serverSteps } from './init/steps.ts';
-import { showNextSteps, showSecrets, showSharedDisks, startCommand } from './init/summary.ts';
+import { showCostOfSeal, showNextSteps, showSecrets, showSharedDisks, startCommand } from './init/summary.ts';
 import { print, quoteForShell } from './output.ts';
 import { givenFlags } from './program.ts';
 
@@ -74,6 +74,7 @@ async function createServer(given: Answers, isDryRun: boolean): Promise<void> {
   if (isDryRun) print(`\n${plan.settingsText.trimEnd()}`);
   else showNextSteps(plan);
   showSecrets(plan);
+  showCostOfSeal(plan);
   showSharedDisks(plan);
 }
 

@@ -64,6 +64,8 @@ export const vocabulary = {
   passphrase: { secret: 'text' },
   /** The passphrase withstands offline guessing. */
   strong: { secret: 'text' },
+  /** The programs that yield the secret need another machine, which refuses a stolen one. */
+  remote: { secret: 'text' },
   /** Calls are encrypted all the way to the process. */
   tls: { process: 'text' },
 } as const satisfies Readonly<Record<string, Readonly<Record<string, Field>>>>;
@@ -126,7 +128,6 @@ export const partyKinds = [
   'thief-of-disk',
   'thief-of-backup',
   'thief-of-running-machine',
-  'thief-of-stopped-machine',
 ] as const;
 export type PartyKind = (typeof partyKinds)[number];
 

@@ -4,8 +4,7 @@ import type { Fact, Facts } from './facts.ts';
 
 const supposed = assumed('the report was requested for a stopped server');
 
-const RUNNING_MACHINE = 'thief-of-running-machine';
-const STOPPED_MACHINE = 'thief-of-stopped-machine';
+const INTRUDER = 'thief-of-running-machine';
 
 /**
  * Marks every process on the host as stopped, including HSMs. The rules then ignore their memory and the calls that
@@ -20,7 +19,7 @@ function whenOff(fact: Fact, host: string): readonly Fact[] {
   // Approvals need a running front.
   if (fact.fact === 'approve') return [];
   if (fact.fact === 'proc' && fact.host === host) return [{ ...fact, state: 'stop', basis: supposed }];
-  if ('party' in fact && fact.party === RUNNING_MACHINE)
-    return [{ ...fact, party: STOPPED_MACHINE, ...('kind' in fact && { kind: STOPPED_MACHINE }) }];
+  // Nobody breaks into a machine that is off. Whoever takes it is the thief.
+  if ('party' in fact && fact.party === INTRUDER) return [];
   return [fact];
 }

@@ -46,8 +46,8 @@ function newCluster(id: NewCluster, now: number): HsmCluster {
     id,
     mode: 'attended',
     isOnOwnMachine: isOwn,
-    members: [{ id, host, user: isOwn ? 'of your HSMs' : undefined, isUnlocked: true, onDataDisk: true }],
-    backups: [{ id, until: undefined, host, onDataDisk: true, sealOpens: false }],
+    members: [{ id, host, user: isOwn ? 'of your HSMs' : undefined, isUnlocked: true }],
+    backups: [{ id, until: undefined, host, sealOpens: false }],
     open: undefined,
     extractable: false,
     store: {

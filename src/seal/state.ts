@@ -121,8 +121,7 @@ export function waitingFor({ Slots }: SealState): string {
 }
 
 /** Whether the seal that is on the disk, or was since the last rotation, has its key in clear. */
-export const hasKeyInClear = (state: SealState): boolean =>
-  openingSlots(state).some(({ Kind }) => Kind === 'file');
+const hasKeyInClear = (state: SealState): boolean => openingSlots(state).some(({ Kind }) => Kind === 'file');
 
 /** Whether the seal in `folder`, an earlier one there, or a removed slot leaves a root key in clear in that folder. */
 export const hasKeyInClearIn = (folder: string, state: SealState): boolean =>

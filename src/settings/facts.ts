@@ -37,6 +37,7 @@ const declarable = {
   reader: ['party', 'place'],
   retention: ['place', 'days'],
   strong: ['secret'],
+  remote: ['secret'],
   tls: ['process'],
 } as const;
 export type FactName = keyof typeof declarable;

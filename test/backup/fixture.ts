@@ -96,7 +96,6 @@ export async function setUp(t: TestContext) {
         publish: (...args) => step(() => folder.publish(...args)),
         remove: (name) => step(() => folder.remove(name)),
         copy: (name, path) => step(() => writeCopy(folder, name, path, () => undefined)),
-        isOnDiskOf: async () => true,
         ...faults,
       });
       const pruner = new Pruner(access, async () => new Set());

@@ -42,7 +42,6 @@ export function memoryRepository() {
     outline: ignore,
     probe: ignore,
     removeEarlierCopies: ignore,
-    isOnDiskOf: async () => false,
   };
   return { files, unguarded, repository: guardRemovals(unguarded) };
 }

@@ -23,7 +23,7 @@ test('the storage provider has the backups in a bucket too, unless both provider
   await withCredential(kms);
   await kms.rows.commit(contentProviderTable.insert('https://store.example', { since: kms.clock.time }));
   const { Arn } = (await kms.call('CreateKey')).KeyMetadata;
-  const cells = async (where: 'bucket' | 'other disk', ...kinds: readonly string[]) => {
+  const cells = async (where: 'bucket' | 'machine', ...kinds: readonly string[]) => {
     const parties = kinds.map((kind) => declare('party', { party: kind, kind, owner: kind }));
     const given = { backups: [backupAt(kms.clock.time, { where })], declared: [...commandOnly, ...parties] };
     const [found] = (await reporterOf(kms, given).about(Arn)).subjects;
@@ -33,5 +33,5 @@ test('the storage provider has the backups in a bucket too, unless both provider
   assert.deepEqual(await cells('bucket'), [both(needs('seal keeper'))]);
   assert.deepEqual(await cells('bucket', 'backup-provider'), [both(needs('seal keeper'))]);
   assert.deepEqual(await cells('bucket', 'backup-provider', 'bucket-provider'), [holdsNothing]);
-  assert.deepEqual(await cells('other disk'), [{ ...holdsNothing, material: 'O.' }]);
+  assert.deepEqual(await cells('machine'), [{ ...holdsNothing, material: 'O.' }]);
 });

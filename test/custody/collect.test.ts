@@ -70,21 +70,20 @@ test('case 2d: a destroyed key has no recorded reader once the last backup is go
   assert.equal((await judged(arn.slice(-36))).name, arn);
 });
 
-test('an external seal, a moved folder and a public listener each change the expected verdicts', async () => {
+test('a seal outside the data folder changes no verdict, and one that needs a quorum stops the thief', async () => {
   const arn = await newKey();
   const backups = [backupAt(kms.clock.time)];
   const plain = await cells(arn, { backups });
-  const seal = { path: '/stick/seal', isThere: true, inDataFolder: false, onDataDisk: false };
-  const apart = await cells(arn, { backups, machine: { seal } });
-  // It has a credential, and a proxy on the machine may lead to the front.
-  assert.deepEqual(apart, plain.with(3, { material: needs('seal keeper'), use: alone }));
-  const sameDisk = await cells(arn, { backups, machine: { seal: { ...seal, onDataDisk: true } } });
-  assert.deepEqual(sameDisk, plain);
-  // A thief of the disk finds a credential, and makes calls.
-  const reached = await cells(arn, { backups, machine: { seal, listensBeyondHost: true } });
-  assert.deepEqual(reached, plain.with(3, { material: needs('seal keeper'), use: alone }));
-  const noFile = { seal, listensBeyondHost: true, accessKeysInFolder: [] };
-  assert.deepEqual(await cells(arn, { backups, machine: noFile }), plain.with(3, both(needs('seal keeper'))));
+  const apart = { path: '/stick/seal', isThere: true, inDataFolder: false };
+  assert.deepEqual(await cells(arn, { backups, machine: { seal: apart } }), plain);
+  const seal = { ...apart, isThere: false, needsQuorum: true };
+  // The thief finds a credential, and a proxy on the machine may lead to the front.
+  assert.deepEqual((await cells(arn, { backups, machine: { seal } }))[3], {
+    material: needs('seal keeper'),
+    use: alone,
+  });
+  const noFile = { seal, accessKeysInFolder: [] };
+  assert.deepEqual((await cells(arn, { backups, machine: noFile }))[3], both(needs('seal keeper')));
 });
 
 test('staff can read key material by default, but only use the key if they are confined', async () => {
@@ -108,14 +107,14 @@ test('backups with the same content count as one place, and each is listed', asy
   );
 });
 
-const member = { id: 'hsm-1', host: HOST, user: 'lockholm-hsm', isUnlocked: true, onDataDisk: true };
+const member = { id: 'hsm-1', host: HOST, user: 'lockholm-hsm', isUnlocked: true };
 const password = { canConnect: false, passwordDiscarded: false, passwordSince: 0 };
 const store = { id: 'cks-1', isConnected: true, ...password };
 const cluster: HsmCluster = {
   id: 'cluster-1',
   mode: 'attended',
   members: [member],
-  backups: [{ id: 'backup-1', host: HOST, until: undefined, onDataDisk: true, sealOpens: false }],
+  backups: [{ id: 'backup-1', host: HOST, until: undefined, sealOpens: false }],
   open: { machines: [[HOST]], from: 0, to: undefined },
   extractable: false,
   store,
@@ -138,7 +137,7 @@ for (const [name, given, backed, ...expected] of [
   ],
   [
     '4t',
-    { ...cluster, members: [{ ...member, host: 'tenants', onDataDisk: false }] },
+    { ...cluster, members: [{ ...member, host: 'tenants' }] },
     true,
     { material: onlyThrough('tenant'), use: alone },
     ...[useOnly, useOnly, useOnly],

@@ -18,7 +18,7 @@ export const machine: Machine = {
   user: 'lockholm',
   endpoint: 'http://127.0.0.1:4566',
   listensBeyondHost: false,
-  seal: { path: '/data/seal', isThere: true, inDataFolder: true, onDataDisk: true },
+  seal: { path: '/data/seal', isThere: true, inDataFolder: true },
   accessKeysInFolder: ['AKIAAAAAAAAAAAAAAAAA'],
 };
 
@@ -86,7 +86,7 @@ export const backupAt = (time: number, more: Partial<KnownBackup> = {}): KnownBa
   completed: time,
   domainKeys: [1],
   deleted: undefined,
-  where: 'other disk',
+  where: 'machine',
   ...more,
 });
 

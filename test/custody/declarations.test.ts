@@ -225,7 +225,7 @@ test('an unknown name in a declaration is interpreted as the worst case', async 
 
 test('a declaration does not override facts that the server observed', async () => {
   const group = ['Ann', 'Bob', 'Cem'];
-  const seal = { path: '/stick/seal', isThere: true, inDataFolder: false, onDataDisk: true };
+  const seal = { path: '/stick/seal', isThere: true, inDataFolder: false };
   const over = { place: 'seal-file', kind: 'seal', until: '2026-01-01' };
   const declared = [
     declare('approve', { act: 'use', group: group.join(', '), k: '2' }),

@@ -9,17 +9,15 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { FIRST_ACCOUNT, rootArn } from '../../src/core/ids.ts';
-import { isSafe } from '../../src/core/levels.ts';
 import type { HsmCluster } from '../../src/custody/collect/hsm-facts.ts';
+import type { Declared } from '../../src/custody/declarations.ts';
 import { setUpOf } from '../../src/custody/set-up.ts';
 import { createSealFile } from '../../src/engine/seal/file.ts';
 import { machineOf } from '../../src/operator/custody/machine.ts';
-import { settingSecrets } from '../../src/operator/custody/setting-files.ts';
 import { copiesTopic, type Delivery, ISSUED } from '../../src/platform/audit/views/deliveries.ts';
 import { RULES_ROW, rulesTable } from '../../src/platform/service/custodians/rules.ts';
-import type { CallSeal } from '../../src/seal/state.ts';
+import type { CallSeal, SlotState } from '../../src/seal/state.ts';
 import { ServerSeal } from '../../src/seal/supervisor/server-seal.ts';
-import { loadSettings } from '../../src/settings/settings.ts';
 import { importing } from '../kms/importing.ts';
 import { temporaryFolder } from '../operator/node.ts';
 import { s3Caller } from '../s3/s3-raw.ts';
@@ -46,13 +44,13 @@ const key: string = (await kms.call('CreateKey')).KeyMetadata.Arn;
 const level = async (who: string, given: Given, subject = key) =>
   (await reporterOf(kms, given).ask(who, subject)).level;
 const ownMachine = declare('provider', { party: 'root', host: HOST });
-const sealElsewhere = { path: '/stick/seal', isThere: true, inDataFolder: false, onDataDisk: false };
+const byQuorum = { path: '/stick/seal', isThere: false, inDataFolder: false, needsQuorum: true };
 
 const cluster = (more: Partial<HsmCluster> = {}) =>
   inClusters({
     id: 'cluster-1',
     mode: 'attended',
-    members: [{ id: 'hsm-1', host: HOST, user: undefined, isUnlocked: true, onDataDisk: true }],
+    members: [{ id: 'hsm-1', host: HOST, user: undefined, isUnlocked: true }],
     backups: [],
     open: undefined,
     extractable: false,
@@ -81,21 +79,47 @@ test('an order reaches an operator under a law that contains it, is part of it, 
   assert.equal(await level('US government', operatorUnder('DE')), 'no');
 });
 
-test('a seal that was copied out of the data folder is still there for a thief', async () => {
+/** Describes a seal as if it had only these slots, and had never had others. */
+const withSlots =
+  (seal: ServerSeal, ...kinds: readonly SlotState['Kind'][]): CallSeal =>
+  async (call) => ({
+    ...(await seal.call(call)),
+    Path: '/dev/null',
+    Slots: kinds.map((Kind) => ({ Id: Kind, Kind, OffDisk: Kind === 'command', Fixed: false, Proved: true })),
+  });
+
+test('a thief opens a seal on another disk or in a TPM, but not one that needs people or another machine', async () => {
   const [data, path] = [join(folder.path, 'data'), join(folder.path, 'seal')];
   await mkdir(data);
   createSealFile(path);
   const seal = new ServerSeal(path, () => ({ data, sealCommand: null, sealPkcs11: null }));
-  const thief = async () => {
-    // The state names a file on another disk, which the temporary folder does not have.
-    const describe: CallSeal = async (call) => ({ ...(await seal.call(call)), Path: '/dev/null' });
+  const thief = async (describe: CallSeal, declared: readonly Declared[] = []) => {
     const machine = await machineOf({ data, seal: describe, endpoint: () => '' }, '::1');
-    return reporterOf(kms, { machine: { seal: machine.seal } }).ask('thief', key);
+    return reporterOf(kms, { declared, machine: { seal: machine.seal } }).ask('thief', key);
   };
-  assert.equal((await thief()).level, 'only-through');
-  await copyFile(path, join(data, 'seal'));
-  const { level: now, steps } = await thief();
-  assert.deepEqual([now, steps[0]], ['for-ever', 'Remove the file seal from the data folder.']);
+  const remote = [declare('remote', { secret: 'seal' })];
+  for (const kind of ['file', 'command', 'pkcs11'] as const) {
+    const { level: now, next, after, steps } = await thief(withSlots(seal, kind));
+    assert.deepEqual(
+      [now, next, after?.level],
+      ['for-ever', 'Make the seal need two people.', 'only-through'],
+    );
+    assert.ok(steps.includes(`lockholm seal remove ${kind}`), steps.join('\n'));
+    assert.match(steps.join(), /After every reboot, the server serves nothing until/);
+  }
+  assert.equal((await thief(withSlots(seal, 'quorum'))).level, 'only-through');
+  const fetched = await thief(withSlots(seal, 'command'), remote);
+  assert.deepEqual(
+    [fetched.level, fetched.caveats],
+    ['only-through', ['This assumes that the seal’s other machine refuses a thief.']],
+  );
+  const both = await thief(withSlots(seal, 'file', 'command'), remote);
+  assert.deepEqual([both.level, both.steps[0]], ['for-ever', 'lockholm seal remove file']);
+  await copyFile(path, join(data, 'seal.bak'));
+  for (const kind of ['quorum', 'command'] as const) {
+    const { level: now, steps } = await thief(withSlots(seal, kind), remote);
+    assert.deepEqual([now, steps], ['for-ever', ['mv DATA_FOLDER/seal.bak REMOVABLE_DISK/']]);
+  }
 });
 
 test('a thief gets what is left in the recovery folder, or may be', async (t) => {
@@ -111,7 +135,10 @@ test('a thief gets what is left in the recovery folder, or may be', async (t) =>
   const path = join(recovery, 'seal');
   createSealFile(path);
   const seal = new ServerSeal(path, () => ({ data, sealCommand: null, sealPkcs11: null }));
-  const describe: CallSeal = async (call) => ({ ...(await seal.call(call)), Path: '/dev/null' });
+  const describe: CallSeal = async (call) => ({
+    ...(await withSlots(seal, 'quorum')(call)),
+    RemovedSlots: [{ Id: 'file', Kind: 'file', Generation: 0, OffDisk: false }],
+  });
   const thief = async (place: string) => {
     const { host: _, ...machine } = await machineOf(
       { data, seal: describe, endpoint: () => '' },
@@ -135,18 +162,7 @@ test('a thief gets what is left in the recovery folder, or may be', async (t) =>
   });
   const { level: now, steps } = await thief(recovery);
   assert.equal(now, 'for-now');
-  assert.match(steps.join(), /^Move the recovery folder’s file credentials/);
-});
-
-test('the step that moves the seal also removes its copy', async () => {
-  const data = join(folder.path, 'with-copy');
-  await mkdir(data);
-  createSealFile(join(data, 'seal'));
-  await copyFile(join(data, 'seal'), join(data, 'seal.bak'));
-  const seal = new ServerSeal(join(data, 'seal'), () => ({ data, sealCommand: null, sealPkcs11: null }));
-  const machine = await machineOf({ data, seal: (call) => seal.call(call), endpoint: () => '' }, '::1');
-  const { steps } = await reporterOf(kms, { machine: { seal: machine.seal } }).ask('thief', key);
-  assert.match(steps.join('\n'), /^Move the seal to another disk.*\nRemove the file seal\.bak /);
+  assert.match(steps.join(), /^Take the recovery folder out of the machine/);
 });
 
 test('a government that can read a copy without you leaves the original in doubt', async () => {
@@ -186,7 +202,7 @@ test('the sentence of the set-up hides no administrator’s law, and no undeclar
   const alone = await setUpOf(sourcesOf(kms, { declared }), ACCOUNT);
   assert.deepEqual(alone.operatorLaws.toSorted(), ['DE', 'US']);
   assert.notEqual(alone.machine, 'undeclared');
-  const present = [{ host: 'kms-2', user: 'lockholm', seal: sealElsewhere }];
+  const present = [{ host: 'kms-2', user: 'lockholm', seal: byQuorum }];
   const nodes = { present, ever: present, since: 0, hasPlainHttp: false };
   assert.equal(
     (await setUpOf(sourcesOf(kms, { declared, machine: { nodes } }), ACCOUNT)).machine,
@@ -204,26 +220,9 @@ test('the credentials of a backup’s bucket give the backup to whoever reads th
   const given = { backups, declared: [declare('sole', { party: 'tenant', material })] };
   for (const who of ['thief-of-disk', 'intruder'])
     assert.equal(await level(who, given, Arn), 'for-ever', who);
-  const offDisk = { ...given, machine: { settingSecrets: { 'bucket-credentials': 'other disk' } } } as const;
-  assert.ok(isSafe(await level('thief-of-disk', offDisk, Arn)));
-  assert.equal(await level('intruder', offDisk, Arn), 'for-ever');
 
-  const withInit = { seal: sealElsewhere, settingSecrets: { 'init-material': 'data disk' } } as const;
+  const withInit = { seal: byQuorum, settingSecrets: ['init-material'] } as const;
   assert.equal(await level('thief', { declared: given.declared, machine: withInit }, Arn), 'for-ever');
-});
-
-test('a secret of a setting is on the data disk unless its file is on another one', async () => {
-  const secretsWith = (flags: Record<string, string>) => {
-    const bucket = { data: folder.path, backup: 's3://backups/a', backupEndpoint: 'https://s3.example.com' };
-    return settingSecrets(loadSettings({ flags: { ...bucket, ...flags }, env: {}, cwd: folder.path }));
-  };
-  assert.deepEqual(await secretsWith({}), { 'bucket-credentials': 'data disk' });
-  assert.deepEqual(await secretsWith({ backupCredentials: folder.path }), {
-    'bucket-credentials': 'data disk',
-  });
-  assert.deepEqual(await secretsWith({ backupCredentials: '/dev/null' }), {
-    'bucket-credentials': 'other disk',
-  });
 });
 
 test('the founder of a cluster is one party, by its account’s name and id', async () => {

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
-import { keepSealOffDisk } from '../../src/custody/ask/seal-remedy.ts';
+import { closeSeal } from '../../src/custody/ask/seal-remedy.ts';
 import type { NodeHost } from '../../src/custody/collect/sources.ts';
 import type { Declared } from '../../src/custody/declarations.ts';
 import { factsOfKind } from '../../src/custody/facts.ts';
@@ -19,7 +19,6 @@ const byQuorum = {
   ...machine.seal,
   isThere: false,
   inDataFolder: false,
-  onDataDisk: false,
   needsQuorum: true,
 };
 
@@ -129,19 +128,21 @@ test('the weakest seal of any node counts until the seal is rotated', async (t) 
 
 test('the notes on the seal cover the slots of every node', async (t) => {
   const { join, report } = await setUp(t, { ...machine, seal: { ...byQuorum, heldSlots: ['quorum-1'] } });
-  await join({ host: 'kms-2', seal: { ...byQuorum, heldSlots: ['pkcs11-1'], isDeclaredOffDisk: true } });
+  await join({ host: 'kms-2', seal: { ...byQuorum, heldSlots: ['pkcs11-1'] } });
   const notes = (await report()).custodians.join('\n');
   assert.match(notes, /count as one party: quorum-1 and pkcs11-1/);
-  assert.match(notes, /declared that a copy of the disks cannot open a slot/);
 });
 
 test('the advice on the seal is for the weakest node', async (t) => {
-  const own = { ...machine, seal: { ...machine.seal, leftoverSteps: ['Move the earlier seals.'] } };
+  const own = {
+    ...machine,
+    seal: { ...machine.seal, slots: ['quorum-1'], earlierSealSteps: ['Move the earlier seals.'] },
+  };
   const { kms, join } = await setUp(t, own);
-  const steps = async () => keepSealOffDisk(await withNodes(own, kms.rows, 1)).steps.join(' ');
-  assert.match(await steps(), /^Move the earlier seals\. Do so on every node/);
+  const steps = async () => closeSeal(await withNodes(own, kms.rows, 1), []).steps.join(' ');
+  assert.match(await steps(), /^Move the earlier seals\. On several nodes/);
   await join({ host: 'kms-2', seal: machine.seal });
-  assert.match(await steps(), /^Move the seal to another disk/);
+  assert.match(await steps(), /^lockholm seal remove file/);
 });
 
 test('a node counts the database even without the rows of hosts', async () => {

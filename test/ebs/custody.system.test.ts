@@ -73,6 +73,15 @@ test('sharing a snapshot exposes its volume, and a read counts after the snapsho
   assert.equal(await level(OTHER, volume), 'not-known');
 });
 
+test('a read under the default key counts only for the snapshots that share its blocks', async () => {
+  const read = await ebs.upload({ 0: 'data' }, { Encrypted: true });
+  await ebsClient(site.s3, await site.newUser('reader')).read(read);
+  succeeded(await site.call('iam:DeleteUserPolicy', { UserName: 'reader', PolicyName: 'all' }));
+  const later = await ebs.upload({ 0: 'other data' }, { Encrypted: true });
+  const reader = 'arn:aws:iam::000000000000:user/reader';
+  assert.deepEqual([await level(reader, read), await level(reader, later)], ['not-known', 'no']);
+});
+
 /** Returns a key that the other account can use, too. */
 async function sharedKey(): Promise<string> {
   const Principal = { AWS: ['000000000000', OTHER] };

@@ -89,7 +89,6 @@ test('a copy elsewhere that runs for a week leaves the last point of the origina
   const access = guardRemovals({
     ...folder,
     copy: (name, path) => writeCopy(folder, name, path, ignore),
-    isOnDiskOf: async () => true,
   });
   const parts = {
     path: file('.'),

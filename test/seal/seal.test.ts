@@ -195,12 +195,12 @@ test('a rotation does not overwrite the earlier seal of other data', async () =>
 
 test('the custody report goes by the weakest slot, also a removed or retired one', async () => {
   const facts = async () => {
-    const { isThere, onDataDisk } = (
+    const { isThere, needsQuorum = false } = (
       await machineOf({ data, seal: (call) => seal.call(call), endpoint: () => '' }, '::1')
     ).seal;
-    return { isThere, onDataDisk };
+    return { isThere, needsQuorum };
   };
-  const weak = { isThere: true, onDataDisk: true };
+  const weak = { isThere: true, needsQuorum: false };
   const forget = async (generation: number) => {
     assert.deepEqual(await facts(), await rotate().then(facts));
     rmSync(`${path}.generation-${generation}`);
@@ -212,12 +212,12 @@ test('the custody report goes by the weakest slot, also a removed or retired one
   await add({ Kind: 'command', OffDisk: true });
   assert.deepEqual(await facts(), weak);
   await forget(2);
-  assert.deepEqual(await facts(), { isThere: true, onDataDisk: false });
+  assert.deepEqual(await facts(), weak, 'a TPM is stolen with the machine');
   await add(twoOfThree);
   for (const name of ['ana', 'ben']) await send(name);
   await remove('command');
   await forget(3);
-  assert.deepEqual(await facts(), { isThere: false, onDataDisk: false });
+  assert.deepEqual(await facts(), { isThere: false, needsQuorum: true });
 });
 
 test('the URI of a device has no PIN, and absolute paths', () => {

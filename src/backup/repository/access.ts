@@ -45,6 +45,5 @@ export function accessThrough(
     probe: method('probe'),
     removeEarlierCopies: method('removeEarlierCopies'),
     copy: method('copy'),
-    isOnDiskOf: method('isOnDiskOf'),
   });
 }

@@ -228,7 +228,6 @@ export function bucketRepository(
         progress?.();
       }
     },
-    isOnDiskOf: async () => false,
   };
   return repository;
 }

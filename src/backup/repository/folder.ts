@@ -5,7 +5,6 @@ import { constants, link, mkdir, open, readdir, stat, unlink } from 'node:fs/pro
 import { dirname, join } from 'node:path';
 import { messageOf } from '../../core/errors.ts';
 import { TaskQueue } from '../../core/task-queue.ts';
-import { shareDisk } from '../../platform/files/disks.ts';
 import { syncFile, syncFolder, writeWhole } from '../../platform/files/durable-file.ts';
 import { ignoreMissing, listIfExists } from '../../platform/files/missing-files.ts';
 import { BackupError, damagedFile } from '../errors.ts';
@@ -57,7 +56,6 @@ export function folderRepository(root: string): WritableRepository {
     // A folder is not encrypted.
     outline: async () => undefined,
     removeEarlierCopies: async () => undefined,
-    isOnDiskOf: async (path) => (await stat(root)).dev === (await stat(path)).dev || shareDisk(root, path),
     async probe() {
       const upload = newUpload('');
       await repository.append(upload, 0, Buffer.alloc(4096));

@@ -29,7 +29,6 @@ export interface WritableRepository extends Repository {
   probe(): Promise<void>;
   /** Removes the copies that only an earlier seal can open. No later writer has that seal. */
   removeEarlierCopies(): Promise<void>;
-  isOnDiskOf(path: string): Promise<boolean>;
 }
 
 /** A file that is being written. Until it is published as `name`, it is listed and removed as `id`, in `partial/`. */

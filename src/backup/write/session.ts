@@ -203,7 +203,6 @@ export async function openSession(
   const { repository } = pruner;
   const { id, head } = await readOwnHead(repository, parts);
   await repository.removeUploads();
-  const onDataDisk = await repository.isOnDiskOf(source.data);
   const provider = parts.bucket && { provider: new URL(parts.bucket.settings.endpoint).host };
   let snapshots = await listSnapshots(repository, source);
   let hasLostContent = false;
@@ -225,7 +224,6 @@ export async function openSession(
           kind: 'repository',
           status: 'Complete',
           path,
-          onDataDisk,
           days: days(),
           ...provider,
           ...(seal > 1 && { seal }),

@@ -51,6 +51,10 @@ export function registerDeclare(custody: Command): void {
     .option('--self-hosted <yes|no>', 'whether the first account is your own; or a list of such accounts')
     .option('--root <names>', 'who administers the machine: your people, or accounts')
     .option('--seal <name>', `who took the seal out of the machine, or ${IN_MACHINE} if it stays there`)
+    .option(
+      '--seal-service <yes|no>',
+      'whether the seal’s program needs another machine that refuses a thief',
+    )
     .option('--role <name=role>', 'a person or company in a role, such as Ann=staff', repeated)
     .option('--confined <names>', `the staff who can run only the command lockholm, or ${NOBODY}`)
     .option('--keeper <secret=names>', 'who keeps a secret, such as seal=Ann', repeated)

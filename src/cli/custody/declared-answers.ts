@@ -215,6 +215,11 @@ const seal: Topic = (keeper, { at }) => ({
         ],
 });
 
+const sealService: Topic = (answer) => {
+  const fact = { fact: 'remote', secret: SEAL };
+  return { instead: [fact], facts: isYes(answer, '--seal-service') ? [fact] : [] };
+};
+
 const keeper: Topic = (answer) => {
   const [secret, names] = pairOf(answer, 'SECRET=NAMES');
   return {
@@ -265,6 +270,7 @@ const topics = {
   provider,
   providerLaw,
   seal,
+  sealService,
   keeper,
   releases,
   confined,

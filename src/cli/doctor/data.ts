@@ -1,4 +1,4 @@
-/** Checks that the data would survive the loss of a disk, and that the thief of one could not read it. */
+/** Checks that the data would survive the loss of a disk, and that a copy of one disk would not open it. */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { readLastDrill } from '../../backup/drill-record.ts';
@@ -22,7 +22,7 @@ export function findDataBeside(path: string, { data, store, backup }: Settings):
   return folders.find((folder) => shareDisk(path, folder));
 }
 
-/** As in the custody report, a slot's program counts as being on the disk unless the operator declared otherwise. */
+/** A slot's program counts as being on the disk unless the operator declared otherwise. */
 const opensAlone = ({ Kind, OffDisk }: { readonly Kind: string; readonly OffDisk: boolean }): boolean =>
   Kind !== 'quorum' && !OffDisk;
 
@@ -39,7 +39,8 @@ const seal: Check = ({ seals, settings, command, set }) => {
       ? `mv ${quoteForShell(path)} /OTHER-DISK/seal && ${set('seal=/OTHER-DISK/seal')}`
       : `mv ${quoteForShell(path)} /REMOVABLE-DISK/`;
     return (
-      folder !== undefined && problem(`${path} is on the same disk as ${folder}, so a thief gets both.`, mend)
+      folder !== undefined &&
+      problem(`${path} is on the same disk as ${folder}, so a copy of that disk has both.`, mend)
     );
   });
 };

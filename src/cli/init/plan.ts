@@ -29,6 +29,8 @@ export interface Plan extends Site {
   readonly backup: string;
   readonly recovery: string;
   readonly rules: Rules | undefined;
+  /** `nothing`, `people` or `machine`. */
+  readonly sealNeeds: string | undefined;
 }
 
 /** Throws Failure if the answers contradict each other. */
@@ -65,6 +67,7 @@ export function planServer(answers: Answers): Plan {
     settingsText: file.text,
     backup: assertDefined(settings.backup ?? undefined, 'backup'),
     recovery: assertDefined(settings.recoveryFolder ?? undefined, 'recovery folder'),
+    sealNeeds: answers['seal-needs'],
     rules: answers.custodians === undefined ? undefined : rulesOf(answers),
   };
 }
@@ -77,9 +80,10 @@ function listenFor({ hostname: host, port }: URL): string {
 /** Declares what `lockholm custody declare` would with the same options. */
 function declareSetUp(file: DeclarationsFile, answers: Answers): void {
   const { root, law, provider, 'provider-law': providerLaw, 'self-hosted': selfHosted } = answers;
+  const sealService = answers['seal-needs'] === 'machine' ? 'yes' : undefined;
   declareAnswers(
     file,
-    { root, law, provider, providerLaw, selfHosted },
+    { root, law, provider, providerLaw, selfHosted, sealService },
     {
       // Nodes share their facts, so they cannot name one machine.
       host: answers.store === undefined ? hostname() : THIS,

@@ -135,6 +135,19 @@ export const questions: readonly Question[] = [
     },
     fallback: (answers) => places(answers).seal,
   }),
+  {
+    key: 'seal-needs',
+    takes: '<what>',
+    text:
+      'what the seal needs at every reboot, while the server waits: nothing (a thief of the machine can then read ' +
+      'all data), people (two of three), or machine (another one)',
+    parse: oneOf(['nothing', 'people', 'machine']),
+    fallback: () => 'nothing',
+  },
+  ...setting('seal-command', {
+    text: 'a shell command that gets the seal’s key from that machine: docs/operate/seals.md',
+    applies: (answers) => answers['seal-needs'] === 'machine' && !('seal-pkcs11' in answers),
+  }),
   ...setting('backup', {
     text: 'the backup: a folder on a third disk, or s3://BUCKET/PREFIX',
     fallback: (answers) => places(answers).backup,

@@ -1,6 +1,7 @@
 /** Formats the summary that `lockholm init` prints at its end. */
 import { existsSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
+import { ADD_QUORUM, COST_OF_QUORUM, ROTATE_SEAL } from '../../custody/seal-steps.ts';
 import { authorityKeyPath } from '../../operator/tls/authority-files.ts';
 import { isBucketUrl } from '../../platform/bucket/settings.ts';
 import { shareDisk } from '../../platform/files/disks.ts';
@@ -33,21 +34,58 @@ export function startCommand({ isSystem, unit, settings }: Layout): string {
     : `loginctl enable-linger && systemctl --user enable --now ${quoteForShell(unit)}`;
 }
 
+/** The people must prove their shares on the running server before the slot that opens by itself can go. */
+function quorumLines({ layout, settings, recovery }: Plan): readonly string[] {
+  const [seal, folder] = [settings.seal, recovery].map(quoteForShell);
+  const slot = settings.sealPkcs11 ? 'pkcs11' : settings.sealCommand ? 'command' : 'file';
+  const asService = (line: string) =>
+    layout.isSystem && line.startsWith('lockholm seal unseal') ? `runuser -u lockholm -- ${line}` : line;
+  const steps = [...ADD_QUORUM.map(asService), `lockholm seal remove ${slot}`, ROTATE_SEAL];
+  return settings.store === null
+    ? [
+        ...steps.map((step) => (/^[A-Z]/.test(step) ? `# ${step}` : step)),
+        `mv ${seal}.generation-* ${folder}/ && cp ${seal} ${folder}/seal`,
+      ]
+    : [
+        '# Add a quorum to the seal, and remove its other slot: docs/operate/several-nodes.md#change-the-seal',
+      ];
+}
+
+/** Says what a thief of the machine gets, or what stopping one costs. */
+export function showCostOfSeal({ sealNeeds }: Plan): void {
+  const costs: Readonly<Record<string, string>> = {
+    people: COST_OF_QUORUM,
+    machine:
+      'After every reboot, the server serves nothing until the other machine answers. That machine must refuse a stolen one.\n' +
+      'If it is lost, so is the data, unless you add a quorum: docs/operate/seals.md#a-quorum',
+  };
+  print(
+    `\n${
+      costs[sealNeeds ?? ''] ??
+      'The seal opens by itself, so a thief of the whole machine can read all data. A seal that needs people or another\n' +
+        'machine stops that, but the server then waits for them after every reboot: docs/operate/seals.md'
+    }`,
+  );
+}
+
 /** Lists the commands that complete the server. */
-export function showNextSteps({ layout, rules, recovery, settings }: Plan): void {
+export function showNextSteps(plan: Plan): void {
+  const { layout, rules, recovery, settings } = plan;
   const request = quoteForShell(layout.request);
   const found = findSettingsFile(undefined) ?? findInstalledFile();
   const isFound =
     found !== undefined && existsSync(found) && realpathSync(found) === realpathSync(layout.settings);
+  const identities = plan.sealNeeds === 'people' ? ' --share KEY_FILE_1 --share KEY_FILE_2' : '';
   const signers = rules?.people.map(({ name }) => name).join(', ');
   const lines = [
     !isFound &&
       `export LOCKHOLM_CONFIG=${quoteForShell(layout.settings)}  # commands would find another server`,
     startCommand(layout),
+    ...(plan.sealNeeds === 'people' ? quorumLines(plan) : []),
     signers &&
       `lockholm custodians approve ${request} --key SSH-KEY  # ${signers}, within ${REQUEST_DAYS} days`,
     signers && `lockholm custodians run ${request}`,
-    `lockholm backup drill --seal ${quoteForShell(join(recovery, 'seal'))}`,
+    `lockholm backup drill --seal ${quoteForShell(join(recovery, 'seal'))}${identities}`,
     'lockholm doctor',
   ];
   print(`\nNext:\n  ${lines.filter(Boolean).join('\n  ')}`);

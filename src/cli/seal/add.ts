@@ -23,7 +23,7 @@ export function registerAdd(seal: Command): void {
     .option('--threshold <number>', 'for a quorum: how many custodians open it')
     .option(
       '--off-disk',
-      'declare to the custody report that a copy of the machine’s disks cannot open the slot',
+      'tell doctor that a copy of the machine’s disks cannot open the slot, as with a TPM',
     );
   addServerOptions(withRequestOptions(command)).action(
     async (Kind: NewSlot['Kind'], custodians: readonly string[], options: Options) => {

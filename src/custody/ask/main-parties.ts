@@ -108,7 +108,7 @@ export function labelOfActor(judged: Judged, actor: Actor): string {
 const jointRoles: Readonly<Record<JointGroup, string>> = {
   provider: 'and its suppliers',
   intruder: 'on the running server',
-  thief: 'of disks and backups',
+  thief: 'of the machine and backups',
   strangers: 'and other accounts',
 };
 

@@ -152,6 +152,7 @@ function secretWords(judged: Judged, step: Step | undefined, near?: string): str
 const places: readonly (readonly [prefix: string, words: string])[] = [
   ['data-folder', 'the data folder'],
   ['database', 'the database'],
+  ['seal-service', 'the machine that opens it'],
   ['seal', 'the seal’s file'],
   ['settings-file', 'a file of the server’s settings'],
   [SECRETS_FOLDER, 'the saved secrets of the HSMs'],

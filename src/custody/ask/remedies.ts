@@ -4,22 +4,16 @@ import { quoteForShell } from '../../core/printable.ts';
 import type { Cuts, Permit } from '../collect/access-path.ts';
 import type { Collected } from '../collect/collector.ts';
 import type { KeyHistory } from '../collect/key-history.ts';
-import {
-  COMMAND,
-  credentialName,
-  moveRecoveryFile,
-  REPLACED_DATA,
-  SECRETS_FOLDER,
-  SESSION_KEY,
-} from '../collect/names.ts';
+import { COMMAND, credentialName, REPLACED_DATA, SECRETS_FOLDER, SESSION_KEY } from '../collect/names.ts';
 import type { Credentials, Machine } from '../collect/sources.ts';
 import { CLEAR, type Fact, factsOfKind } from '../facts.ts';
 import { trackedSecrets } from '../inventory.ts';
 import { soleHolderAdvice } from '../report/assumptions.ts';
 import type { FoundSubject } from '../report/found-subject.ts';
+import { TAKE_RECOVERY_FOLDER } from '../seal-steps.ts';
 import { type Way, wayNamed, ways } from '../ways.ts';
 import { heldByTenant, NEW_KEY, NEW_MATERIAL, tenantsIn } from '../what-if.ts';
-import { keepSealOffDisk } from './seal-remedy.ts';
+import { closeSeal } from './seal-remedy.ts';
 
 export interface Remedy {
   readonly what: string;
@@ -101,7 +95,7 @@ export function remediesInPlace(situation: Situation): readonly Remedy[] {
     const isExposure = (fact: Fact) => fact.fact === 'ever' && fact.material === secret;
     return facts.some(isExposure) ? [{ what, steps, changeFacts: without(isExposure) }] : [];
   };
-  const byOperator = [moveCredentials(situation), keepSealOffDisk(situation.machine)];
+  const byOperator = [moveCredentials(situation), closeSeal(situation.machine, facts)];
   return [
     ...removeCopies(situation),
     ...(situation.isForTenant ? byOperator.map(leaveToOperator) : byOperator),
@@ -126,10 +120,10 @@ const leaveToOperator = (remedy: Remedy): Remedy => ({
 });
 
 const moveCredentials = ({ machine }: Situation): Remedy => ({
-  what: 'move the credentials file off the disk',
+  what: 'move the credentials file off the machine',
   steps: [
     ...(machine.accessKeysInFolder.length > 0 ? ['mv DATA_FOLDER/credentials REMOVABLE_DISK/'] : []),
-    ...(machine.hasRecoveryKeyOnDisk ? [moveRecoveryFile('credentials')] : []),
+    ...(machine.hasRecoveryKey ? [TAKE_RECOVERY_FOLDER] : []),
   ],
   changeFacts: without(
     (fact) => fact.fact === 'stored' && fact.under === CLEAR && fact.secret.startsWith(credentialName('')),

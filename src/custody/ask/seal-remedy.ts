@@ -1,41 +1,52 @@
-/** The advice to keep the seal away from the disk of the data. */
-import { SEAL } from '../collect/names.ts';
+/** The advice against a thief of the whole machine: a seal that needs people or another machine. */
+import { basename } from 'node:path';
+import { quoteForShell } from '../../core/printable.ts';
+import { slotHolderFacts } from '../collect/machine.ts';
+import { SEAL, SLOT_HOLDERS } from '../collect/names.ts';
 import { machinesOf } from '../collect/nodes.ts';
 import type { Machine } from '../collect/sources.ts';
-import { CLEAR, type Fact, type FactOf } from '../facts.ts';
+import { CLEAR, type Fact, factsOfKind } from '../facts.ts';
+import { ADD_QUORUM, COST_OF_QUORUM, moveOffMachine, ROTATE_SEAL } from '../seal-steps.ts';
 
 const ON_EVERY_NODE =
-  'Do so on every node, and then rotate the seal. Until then, each seal that a node has had still counts.';
+  'On several nodes, each change of the seal is a new file for every node: docs/operate/several-nodes.md#change-the-seal.';
+const TAKE_DISK = 'Copy the new seal to that disk too, and take the disk out of the machine.';
+const OR_ANOTHER_MACHINE = 'To need another machine instead: docs/operate/seals.md#another-kms.';
 
-const isOpenSeal = (fact: Fact): fact is FactOf<'stored'> =>
-  fact.fact === 'stored' &&
-  fact.under === CLEAR &&
-  (fact.secret === SEAL || fact.secret.startsWith(`${SEAL}:`));
+const isQuorum = (slot: string): boolean => slot.startsWith('quorum');
 
-export function keepSealOffDisk(machine: Machine) {
-  // Removing earlier seals is not enough if the present seal of any node opens from its disk.
-  const onDisk = machinesOf(machine)
-    .map(({ seal }) => seal)
-    .filter(({ onDataDisk }) => onDataDisk);
-  const { leftoverSteps, rotated } = onDisk.find((seal) => !seal.leftoverSteps) ?? onDisk[0] ?? machine.seal;
-  const steps = leftoverSteps ?? [
-    `Move the seal${rotated === undefined ? '' : ' and any earlier ones'} to another disk, and restart the server with --seal and its path.`,
+/** Returns the remedy that leaves nothing on any machine of the server that opens the seal. */
+export function closeSeal(machine: Machine, facts: readonly Fact[]) {
+  const isRemote = factsOfKind(facts, 'remote').some(({ secret }) => secret === SEAL);
+  const seals = machinesOf(machine).map(({ seal }) => seal);
+  const slots = [...new Set(seals.flatMap(({ slots: own = ['file'] }) => own))];
+  const open = slots.filter((slot) => slot === 'file' || !(isQuorum(slot) || isRemote));
+  const isAdding = open.length === slots.length;
+  const earlier = seals.flatMap(({ earlierSealSteps = [] }) => earlierSealSteps);
+  const { path, inDataFolder } = machine.seal;
+  const retired = `${inDataFolder ? 'DATA_FOLDER' : 'SEAL_FOLDER'}/${quoteForShell(basename(path))}.generation-*`;
+  const isRotating = open.length > 0 || earlier.includes(ROTATE_SEAL);
+  const steps = [
+    ...(isAdding ? ADD_QUORUM : []),
+    ...open.map((slot) => `lockholm seal remove ${slot}`),
+    ...new Set([...earlier, ...(isRotating ? [ROTATE_SEAL, moveOffMachine(retired), TAKE_DISK] : [])]),
+    ...(isAdding ? [...declareHolders(facts), `${COST_OF_QUORUM} ${OR_ANOTHER_MACHINE}`] : []),
+    ...(machine.nodes ? [ON_EVERY_NODE] : []),
   ];
   return {
-    what: leftoverSteps ? 'leave no earlier seal on the machine' : 'move the seal to another disk',
-    steps: machine.nodes ? [...steps, ON_EVERY_NODE] : steps,
-    changeFacts: sealOnOtherDisk,
+    what: isAdding ? 'make the seal need two people' : 'leave nothing on the machine that opens the seal',
+    steps,
+    changeFacts: (before: readonly Fact[]) => [
+      ...before.filter((fact) => !(fact.fact === 'stored' && fact.secret === SEAL && fact.under === CLEAR)),
+      ...slotHolderFacts(),
+    ],
   };
 }
 
-/** Everyone who can read the old place can read the new one, except a thief of the data's disk. */
-function sealOnOtherDisk(facts: readonly Fact[]): readonly Fact[] {
-  const old = new Set(facts.filter(isOpenSeal).map(({ place }) => place));
-  const moved = (place: string) => `${place} on another disk`;
-  return facts.flatMap((fact): readonly Fact[] => {
-    if (isOpenSeal(fact)) return [{ ...fact, place: moved(fact.place) }];
-    const isMoved = (fact.fact === 'place' || fact.fact === 'reader') && old.has(fact.place);
-    if (!isMoved || (fact.fact === 'reader' && fact.party === 'thief-of-disk')) return [fact];
-    return [fact, { ...fact, place: moved(fact.place) }];
-  });
+/** Without a law, the new holders would let every government into answers that had none. */
+function declareHolders(facts: readonly Fact[]): readonly string[] {
+  const laws = factsOfKind(facts, 'law');
+  return laws.length > 0 && laws.every(({ party }) => party !== SLOT_HOLDERS)
+    ? [`lockholm custody declare --law ${SLOT_HOLDERS}=YOUR_COUNTRY`]
+    : [];
 }

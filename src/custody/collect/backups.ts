@@ -51,8 +51,7 @@ export function groupBackups(
 }
 
 const placeNames: Readonly<Record<KnownBackup['where'], string>> = {
-  'data disk': 'backups on the disk of the data',
-  'other disk': 'backups on another disk',
+  machine: 'backups on the machine',
   moved: 'backups that were moved',
   bucket: 'backups in a bucket',
   database: DATABASE,
@@ -85,9 +84,6 @@ function placeFacts(
       withBasis(enforced('the server, whose user account writes it', machine.host), reader(party)),
     ),
     ...withBasis(assumed('whoever takes a backup reads it'), reader('thief-of-backup')),
-    ...(first.where === 'data disk'
-      ? withBasis(assumed('the backup lies on the disk of the data folder'), reader('thief-of-disk'))
-      : []),
     ...(first.where === 'bucket' || first.where === 'database'
       ? providerFacts(place, providers[first.where], people)
       : []),

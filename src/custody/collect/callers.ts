@@ -24,6 +24,7 @@ import { pastReadNotes, type ReadResource } from './past-reads.ts';
 import type { Question } from './question.ts';
 import { isCertain, type Path, type Reach } from './reach.ts';
 import { findRecipients, type RecipientParts } from './recipients.ts';
+import type { RelatedPlaces } from './related.ts';
 
 interface CallersParts extends RecipientParts {
   readonly accountNames: ReadonlyMap<string, string>;
@@ -148,19 +149,19 @@ export class Callers {
   }
 
   /** Returns who besides the owner may have received plaintext or data keys. `others` have access now. */
-  async receivedFacts(
-    question: Question,
-    keys: readonly KeyHistory[],
-    others: ReadonlySet<string>,
-  ): Promise<readonly Fact[]> {
-    const found = await findRecipients(this.#parts, question, keys, others);
+  async receivedFacts(related: RelatedPlaces, others: ReadonlySet<string>): Promise<readonly Fact[]> {
+    const { question } = related;
+    const found = await findRecipients(this.#parts, related, others);
     return found.flatMap(({ origin, ...doubt }) =>
       isOwner(question, origin) ? [] : this.doubtFacts(origin, doubt),
     );
   }
 
   /** Returns notes on the recorded reads of the subject's keys and buckets. */
-  async readNotes({ bucketKeys = [], keys }: Question): Promise<readonly string[]> {
+  async readNotes({
+    question: { bucketKeys = [], earlier = [] },
+    keys,
+  }: RelatedPlaces): Promise<readonly string[]> {
     const { sources, reach } = this.#parts;
     const resources = new Map<string, Omit<ReadResource, 'arn'>>();
     for (const { nameInFacts, record } of keys)
@@ -169,7 +170,11 @@ export class Callers {
           ...record,
           loadGate: () => keyGate(sources.rows, record),
         });
-    for (const { bucket } of bucketKeys)
+    const buckets = [
+      ...bucketKeys.map(({ bucket }) => bucket),
+      ...earlier.flatMap(({ servedBy }) => servedBy ?? []),
+    ];
+    for (const bucket of buckets)
       resources.set(bucketArn(bucket.id), {
         ...bucket.value,
         loadGate: () => bucketGate(sources.rows, bucket),

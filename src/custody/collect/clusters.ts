@@ -301,7 +301,6 @@ export class Clusters implements HsmFacts {
           host,
           user,
           isUnlocked: !CLOSED.includes(state),
-          onDataDisk: true,
           ...(hsm.deletedIn === 'unattended' && { sealOpens: true }),
         },
       ];
@@ -339,16 +338,14 @@ const missedErasure = ({ deleted }: HsmRecord, { erased = 0 }: HsmMaterialName):
 
 /** Returns the images of a cluster in a backup of the server as one backup, if they may hold the material. */
 function imagesIn(
-  { id, created, completed = Infinity, hsmImages, where }: KnownBackup,
+  { id, created, completed = Infinity, hsmImages }: KnownBackup,
   cluster: ClusterRecord,
   { made = 0, erased = Infinity }: HsmMaterialName,
   { host }: Machine,
 ) {
   const sealOpens = hsmImages?.[cluster.id];
   if (sealOpens === undefined || made > completed || erased < created) return [];
-  return [
-    { id: `${cluster.id} in ${id}`, until: undefined, host, onDataDisk: where === 'data disk', sealOpens },
-  ];
+  return [{ id: `${cluster.id} in ${id}`, until: undefined, host, sealOpens }];
 }
 
 /** Each file is a place of its own. The one on the cluster's first machine has the plain id. */
@@ -363,7 +360,6 @@ function filesOf(backup: BackupRecord, { start }: ClusterRecord, isCopied: boole
     id: fileName(backup, machine),
     until: state === 'PENDING_DELETION' && !isCopied ? deletion : undefined,
     host: hostOf(machine),
-    onDataDisk: true,
     // A pending backup gets the cluster's current mode. If an older backup has no recorded mode, assume the worst.
     sealOpens: content === undefined ? start === 'unattended' : content.hostOpens,
   }));

@@ -22,13 +22,11 @@ import {
 } from './content-providers.ts';
 import {
   arrivedIn,
-  copiesOf,
   copyFacts,
   exportsOfMaterial,
   type HsmExport,
   type HsmExports,
   hsmExportsOf,
-  interchangeableKeys,
   namesInHsms,
   withUntracedImports,
 } from './copies.ts';
@@ -43,7 +41,7 @@ import { dataKeyFacts, keyOutputsOf } from './data-keys.ts';
 import { checkDeclarations, declaredFacts } from './declared.ts';
 import { disclosureFacts, hasNotices } from './disclosures.ts';
 import { Disks } from './disks.ts';
-import { objectKeyFacts, withEarlierMaterials } from './earlier-keys.ts';
+import { objectKeyFacts } from './earlier-keys.ts';
 import { type AccessPeriod, accessPeriodsOf, formerFacts } from './exposures.ts';
 import { type ClusterWithMaterial, hsmFacts, mayHaveUnknownExports } from './hsm.ts';
 import type { UnreachableClusters } from './hsm-facts.ts';
@@ -57,9 +55,11 @@ import { databaseHistory, machinesOf, withDistinctNodes } from './nodes.ts';
 import { People, peopleFacts } from './people.ts';
 import type { Question } from './question.ts';
 import { Reach } from './reach.ts';
+import { findRelated, type Related } from './related.ts';
 import { findSecrets, secretFacts, sessionKeyFacts } from './secrets.ts';
 import { settingFileFacts } from './setting-files.ts';
 import type { Credentials, KnownBackup, Machine, Sources } from './sources.ts';
+import { stolenPlaceFacts } from './thief.ts';
 import { XksProxies } from './xks-proxies.ts';
 
 export interface Collected {
@@ -82,6 +82,8 @@ export interface Collected {
   /** Returns what the report would make of these facts, if their `sole` facts were declared. */
   checkSoleHolders(facts: readonly Fact[]): Promise<readonly Fact[]>;
 }
+
+export type FactsOfCopies = (related: Related) => Promise<readonly Fact[]>;
 
 interface Common {
   readonly callers: Callers;
@@ -231,24 +233,12 @@ export class Collector {
    * With `cuts`, it returns what would be true without those permits. `ofCopies` returns the facts that follow from
    * copies of the subject's data. No caller may add a party afterwards, because it would lack its laws.
    */
-  async collect(
-    asked: Question,
-    cuts: Cuts = [],
-    ofCopies?: () => Promise<readonly Fact[]>,
-  ): Promise<Collected> {
-    const question = await this.#common.disks.widen(asked, this.backups);
-    const {
-      subject,
-      keys: own,
-      materials = [],
-      bucketKeys = [],
-    } = withEarlierMaterials(question, this.backups);
+  async collect(asked: Question, cuts: Cuts = [], ofCopies?: FactsOfCopies): Promise<Collected> {
+    const related = await findRelated(this.#sources, this.#common, asked);
+    const { question, keys, ownKeys, materials, copies, interchangeable } = related;
+    const { subject, bucketKeys = [] } = question;
     const { people, declared, machine, domainKeys, backups, erasurePending, accessPeriods } = this.#common;
     const now = this.#sources.now();
-    const copies = await copiesOf(this.#sources, own);
-    const keys = [
-      ...new Map([...copies.map(({ key }) => key), ...own].map((key) => [key.nameInFacts, key])).values(),
-    ];
     const accounts = [...new Set(keys.map(({ account }) => account))].map((id) => this.#account(id));
     const { holdings, known, hsmExports } = await this.#holdings(keys);
     const held = new Set(keys.flatMap(({ materials }) => materials.filter(isPresent).map(({ id }) => id)));
@@ -265,7 +255,7 @@ export class Collector {
       escaped: (material: MaterialHistory) =>
         exportsOfMaterial(hsmExports, material).find(({ arrivedIn }) => arrivedIn.length === 0),
     };
-    const keyOutputs = await keyOutputsOf(this.#sources, own);
+    const keyOutputs = await keyOutputsOf(this.#sources, ownKeys);
     const { callers } = this.#common;
     const access = new Map(
       await Promise.all(
@@ -290,7 +280,7 @@ export class Collector {
       ...secretFacts(context, secrets),
       ...accounts.flatMap((account) => credentialFacts(people, machine, account)),
       ...[...others].flatMap((id) => otherAccountFacts(people, machine, this.#otherAccount(id))),
-      ...[...keys, ...interchangeableKeys(own, keys, copies)].flatMap((key) => [
+      ...[...keys, ...interchangeable].flatMap((key) => [
         ...materialFacts(context, key),
         ...this.#use(key, holdings, now, access.get(key.record ?? key)),
       ]),
@@ -312,21 +302,28 @@ export class Collector {
       ...copyFacts(subject, materials, copies),
       ...dataKeyFacts(keyOutputs),
       ...callers.keeperFacts([...accounts.map(({ id }) => id), ...others]),
-      ...(await callers.receivedFacts(question, keys, others)),
+      ...(await callers.receivedFacts(related, others)),
     ];
     const facts = withCustodians(unapproved, this.#common, this.#sources);
     const checkSoleHolders = (each: readonly Fact[]) => withUntracedImports(this.#sources, keys, each);
+    const inFiles = settingFileFacts({ people, machine, keys, backups: groups, facts });
+    const stolen = stolenPlaceFacts([...facts, ...inFiles]);
     const collected = [
       ...(await checkSoleHolders(facts)),
-      ...settingFileFacts({ people, machine, keys, backups: groups, facts }),
+      ...inFiles,
+      ...stolen,
       ...sessionKeyFacts(machine, facts),
-      ...objectKeyFacts(question, this.#common, facts),
+      ...objectKeyFacts(question, this.#common, [...facts, ...stolen]),
       ...formerFacts(accessPeriods, facts),
-      ...(this.#common.hasNotices ? await disclosureFacts(this.#sources.rows, question) : []),
+      ...(this.#common.hasNotices ? await disclosureFacts(this.#sources.rows, related) : []),
       ...callers.questionFacts(question, facts),
     ];
     const owners = { tenants, accounts: this.#ownersOf(question, keys) };
-    const applied = withSetUp(withNewParties(collected, (await ofCopies?.()) ?? []), this.#common, owners);
+    const applied = withSetUp(
+      withNewParties(collected, (await ofCopies?.(related)) ?? []),
+      this.#common,
+      owners,
+    );
     const all = [...applied, ...callers.untiedFacts(applied)];
     const usable = keys.filter((key) => this.#use(key, holdings, now).length > 0);
     const paths = usable.flatMap((key) => access.get(key.record ?? key)?.paths ?? []);
@@ -335,7 +332,7 @@ export class Collector {
       facts: { at: toIsoTime(now), facts: distinct(all) },
       relatives: question.relatives ?? [],
       contentNotes: contentProviderNotes(this.#common.contentProviders, this.#sources.viewer !== undefined),
-      readNotes: await callers.readNotes(question),
+      readNotes: await callers.readNotes(related),
       proxyNotes: await this.#common.proxies.notes(this.#sources, question),
       checkSoleHolders,
       ...found,

@@ -80,13 +80,12 @@ function placesOf(
 ): readonly Fact[] {
   const secret = credentialName(id);
   const inFolder = credentials.some(({ accessKeyId }) => machine.accessKeysInFolder.includes(accessKeyId));
-  const inRecovery =
-    machine.hasRecoveryKeyOnDisk && credentials.some(({ account }) => account === FIRST_ACCOUNT);
+  const inRecovery = machine.hasRecoveryKey && credentials.some(({ account }) => account === FIRST_ACCOUNT);
   const inFile: FactWithoutBasis = { fact: 'stored', secret, place: DATA_FOLDER, under: CLEAR };
   return [
     ...(inFolder ? withBasis(recorded('store', 'the file credentials'), inFile) : []),
     ...(inRecovery
-      ? withBasis(assumed('the recovery folder is not known to be off the data’s disk'), inFile)
+      ? withBasis(assumed('the recovery folder is not known to be out of the machine'), inFile)
       : []),
     ...people
       .of('staff')

@@ -15,14 +15,14 @@ import { recorded, withBasis } from '../basis.ts';
 import { NEW_DATA } from '../doubts.ts';
 import type { Fact, FactWithoutBasis } from '../facts.ts';
 import { sseS3Name } from './names.ts';
-import type { Question } from './question.ts';
+import type { RelatedPlace, RelatedPlaces } from './related.ts';
 
 export const hasNotices = async (rows: Rows): Promise<boolean> =>
   (await rows.scan(noticeTable, '', { limit: 1 })).length > 0;
 
 /** Returns the facts about each such authority. */
-export async function disclosureFacts(rows: Rows, question: Question) {
-  const { subject, bucketKeys = [] } = question;
+export async function disclosureFacts(rows: Rows, related: RelatedPlaces) {
+  const { subject, bucketKeys = [] } = related.question;
   const own = 'object' in subject ? [subject.object.replace(/^s3:\/\//, bucketArn(''))] : [];
   const doubt =
     'key' in subject
@@ -37,7 +37,7 @@ export async function disclosureFacts(rows: Rows, question: Question) {
         party: partyOf(order),
         order: order.id,
       });
-  for await (const order of ordersOn(rows, relatedNames(question)))
+  for await (const order of ordersOn(rows, namesInOrders(related)))
     facts.push(...authorityFacts(order), {
       fact: 'unproven',
       party: partyOf(order),
@@ -55,15 +55,21 @@ export async function disclosedCopyFacts(rows: Rows, arn: string): Promise<reado
   );
 }
 
-/** Returns the names of a key, or of the places from which stored content may have been copied. */
-function relatedNames({ subject, keys, earlierBuckets, disk, relatives = [] }: Question): readonly string[] {
+/** Returns the names under which an order records a key, or the places from which content may have been copied. */
+function namesInOrders({ question, keys, places }: RelatedPlaces): readonly string[] {
+  const { subject, earlierBuckets, disk, relatives = [] } = question;
+  const topics = (kind: RelatedPlace['kind'], relation: RelatedPlace['relation']) =>
+    places.flatMap((place) => (place.kind === kind && place.relation === relation ? place.topic : []));
   if ('key' in subject)
-    return keys.map(({ nameInFacts: name, account }) =>
-      name === sseS3Name(account) ? serviceKeyName(account) : name,
-    );
+    return [
+      ...topics('key', 'own'),
+      ...keys.flatMap(({ nameInFacts, account }) =>
+        nameInFacts === sseS3Name(account) ? serviceKeyName(account) : [],
+      ),
+    ];
   return earlierBuckets === undefined
-    ? [...keys, ...relatives, ...(disk?.earlier ?? [])].map(({ account }) => resourcesName(account))
-    : earlierBuckets.flatMap(({ name }) => (name === undefined ? [] : bucketArn(name)));
+    ? [...question.keys, ...relatives, ...(disk?.earlier ?? [])].map(({ account }) => resourcesName(account))
+    : topics('bucket', 'source');
 }
 
 async function* ordersOn(rows: Rows, names: readonly string[]): AsyncGenerator<Disclosed> {

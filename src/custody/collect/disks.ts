@@ -50,12 +50,14 @@ export async function protectionOf(rows: Rows, disk: Disk, { dataKey }: Provenan
 export class Disks {
   readonly #rows: Rows;
   readonly #byPool: ReadonlyMap<string, readonly Disk[]>;
+  readonly #firstOfPool: ReadonlyMap<string, Disk>;
   readonly #attached: readonly Disk[];
   readonly #keyArns: ReadonlySet<string | undefined>;
 
   private constructor(rows: Rows, all: readonly Disk[]) {
     this.#rows = rows;
     this.#byPool = Map.groupBy(all, ({ pool }) => pool);
+    this.#firstOfPool = new Map(all.flatMap((disk) => (disk.id === disk.pool ? [[disk.pool, disk]] : [])));
     this.#attached = all.filter(({ attachment }) => attachment);
     this.#keyArns = new Set(all.map(({ dataKey }) => dataKey?.keyArn));
   }
@@ -66,6 +68,13 @@ export class Disks {
 
   inPool(pool: string): readonly Disk[] {
     return this.#byPool.get(pool) ?? [];
+  }
+
+  /** Returns a time before which none of the disk's content existed: the creation of its first source, or 0 if that is gone. */
+  firstWritten(disk: Disk): number {
+    const [source] = disk.earlier;
+    const first = source === undefined ? disk : this.#firstOfPool.get(source.pool);
+    return first?.earlier.length === 0 ? first.created : 0;
   }
 
   /** Returns the disk, and all others that may have some of its content. */

@@ -11,8 +11,6 @@ export interface HsmMember {
   readonly user: string | undefined;
   /** Whether the HSM is running and unlocked, and so has its keys in memory. */
   readonly isUnlocked: boolean;
-  /** Whether its files are on the disk of a data folder, either the server's or the HSM host's. */
-  readonly onDataDisk: boolean;
   /** Set if it left the cluster in unattended mode, so that its host's seal opens it whatever the mode is now. */
   readonly sealOpens?: boolean;
 }
@@ -23,7 +21,6 @@ export interface HsmBackup {
   readonly until: number | undefined;
   /** Undefined if unknown, in which case the operator's machine is assumed. */
   readonly host: string | undefined;
-  readonly onDataDisk: boolean;
   /** Whether the backup was created in unattended mode. If so, the host's seal opens it even after a mode change. */
   readonly sealOpens: boolean;
 }

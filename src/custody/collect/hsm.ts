@@ -32,6 +32,7 @@ import {
 import { buildFacts, type People } from './people.ts';
 import type { Machine } from './sources.ts';
 import { claimFacts } from './tenant-machines.ts';
+import { KEPT_COPY } from './thief.ts';
 
 export interface ClusterWithMaterial {
   readonly key: KeyHistory;
@@ -128,7 +129,7 @@ function deviceFacts(context: HsmContext, { cluster, material }: ClusterWithMate
       { fact: 'stored', secret: material.id, place, under: secret },
       { fact: 'passphrase', secret },
     ),
-    ...readers(context, place, isHere, ['thief-of-disk', ...administrators]),
+    ...readers(context, place, isHere, administrators),
     ...withBasis(
       assumed('whoever set up the device or entered its PIN still knows it'),
       ...[...administrators, ...partiesAtDevice(context, host)].map(
@@ -188,7 +189,7 @@ function openedFacts(
   return open.machines.flatMap((names) => exposures(material.id, [period], accessPeriodsAt(names, context)));
 }
 
-/** Removing the files stops only a later thief of the disk. Those who run the machine may have copied them. */
+/** Removing the files stops only a later thief. Those who run the machine may have copied them. */
 function savedSecretsFacts(
   context: HsmContext,
   { id, members }: HsmCluster,
@@ -204,10 +205,10 @@ function savedSecretsFacts(
   return [
     ...withBasis(
       isThere ? recorded('store') : assumed('whoever could read the secrets of the HSMs has kept a copy'),
-      { fact: 'place', place, kind: 'secrets', host },
+      { fact: 'place', place, kind: isThere ? 'secrets' : KEPT_COPY, host },
       ...secrets.map((secret): FactWithoutBasis => ({ fact: 'stored', secret, place, under: CLEAR })),
     ),
-    ...readers(context, place, host === context.machine.host, isThere ? ['thief-of-disk'] : []),
+    ...readers(context, place, host === context.machine.host),
     ...withBasis(
       assumed('if the server reaches the HSMs, others can too'),
       ...remote.map((member): FactWithoutBasis => ({ fact: 'reachable', process: hsmName(member.id) })),
@@ -235,7 +236,6 @@ function sealOf(
     seal,
     facts: [
       { fact: 'place', place, kind: 'seal', host },
-      { fact: 'reader', party: 'thief-of-disk', place },
       { fact: 'stored', secret: seal, place, under: CLEAR },
     ],
   };
@@ -264,12 +264,12 @@ function readers(
   { people }: HsmContext,
   place: string,
   isHere: boolean,
-  thieves: readonly string[],
+  others: readonly string[] = [],
 ): readonly Fact[] {
   const near = isHere ? people.serversUser : [];
   return withBasis(
     assumed('whoever has the files reads them'),
-    ...[...near, ...thieves].map((party): FactWithoutBasis => ({ fact: 'reader', party, place })),
+    ...[...near, ...others].map((party): FactWithoutBasis => ({ fact: 'reader', party, place })),
   );
 }
 
@@ -296,7 +296,7 @@ function memberFacts(context: HsmContext, holding: ClusterWithMaterial, member: 
       ...(isUnattended ? sealFacts : []),
     ),
     ...(isHere ? buildFacts(context.people, context.machine.host, [process]) : []),
-    ...readers(context, place, isHere, member.onDataDisk ? ['thief-of-disk'] : []),
+    ...readers(context, place, isHere),
     ...withBasis(
       by,
       { fact: 'mem', process, secret: storageKeyName(cluster.id) },
@@ -334,7 +334,7 @@ function backupOf(context: HsmContext, holding: ClusterWithMaterial, backup: Hsm
       ...(backup.sealOpens ? sealFacts : []),
     ),
     ...restoreFacts(context, holding),
-    ...readers(context, place, isHere, ['thief-of-backup', ...(backup.onDataDisk ? ['thief-of-disk'] : [])]),
+    ...readers(context, place, isHere, ['thief-of-backup']),
   ];
 }
 

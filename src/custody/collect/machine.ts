@@ -2,9 +2,10 @@
 
 import { assumed, enforced, recorded, withBasis } from '../basis.ts';
 import { CLEAR, type Fact, type FactWithoutBasis, OPERATOR } from '../facts.ts';
-import { DATA_FOLDER, ENGINE, FRONT, SEAL, SEAL_FILE, SLOT_HOLDERS } from './names.ts';
+import { DATA_FOLDER, ENGINE, FRONT, SEAL, SEAL_FILE, SEAL_SERVICE, SLOT_HOLDERS } from './names.ts';
 import { buildFacts, type People } from './people.ts';
 import type { Machine } from './sources.ts';
+import { REMOTE_SERVICE } from './thief.ts';
 
 /** Returns the facts about the server itself, which are the same for every subject. */
 export function machineFacts(people: People, machine: Machine): readonly Fact[] {
@@ -43,35 +44,37 @@ function processes({ host, user, endpoint, listensBeyondHost, nodes }: Machine):
 }
 
 function folders(people: People, { host, seal }: Machine): readonly Fact[] {
-  const readers = (place: string, ...others: readonly string[]): readonly FactWithoutBasis[] =>
-    [...people.serversUser, ...others].map((party) => ({ fact: 'reader', party, place }));
-  const sealPlace = seal.inDataFolder ? DATA_FOLDER : SEAL_FILE;
-  const thief = seal.onDataDisk ? ['thief-of-disk'] : [];
+  const placeFacts = (place: string, kind: string): readonly FactWithoutBasis[] => [
+    { fact: 'place', place, kind, host },
+    ...people.serversUser.map((party): FactWithoutBasis => ({ fact: 'reader', party, place })),
+  ];
+  const isRemote = needsAnotherMachine(seal, people);
+  const sealPlace = isRemote ? SEAL_SERVICE : seal.inDataFolder ? DATA_FOLDER : SEAL_FILE;
   return [
     ...withBasis(
       enforced('the operating system', host),
-      { fact: 'place', place: DATA_FOLDER, kind: 'data', host },
-      ...readers(DATA_FOLDER),
-      ...(seal.inDataFolder
-        ? []
-        : [{ fact: 'place', place: SEAL_FILE, kind: 'seal', host } as const, ...readers(SEAL_FILE)]),
-    ),
-    ...withBasis(
-      assumed('whoever takes the disk reads what is on it'),
-      { fact: 'reader', party: 'thief-of-disk', place: DATA_FOLDER },
-      ...(seal.inDataFolder
-        ? []
-        : thief.map((party): FactWithoutBasis => ({ fact: 'reader', party, place: SEAL_FILE }))),
+      ...placeFacts(DATA_FOLDER, 'data'),
+      ...(sealPlace === DATA_FOLDER ? [] : placeFacts(sealPlace, isRemote ? REMOTE_SERVICE : 'seal')),
     ),
     ...(seal.needsQuorum
       ? []
       : withBasis(recorded('store'), { fact: 'stored', secret: SEAL, place: sealPlace, under: CLEAR })),
-    ...(seal.heldSlots === undefined ? [] : slotHolders()),
+    ...(seal.heldSlots === undefined ? [] : slotHolderFacts()),
   ];
 }
 
+/** The server cannot tell a TPM from a service elsewhere, so that takes a declaration. It covers only present slots. */
+const needsAnotherMachine = (
+  { slots = ['file'], earlierSealSteps, needsQuorum }: Machine['seal'],
+  people: People,
+): boolean =>
+  !needsQuorum &&
+  !slots.includes('file') &&
+  earlierSealSteps === undefined &&
+  people.each('remote').some(({ secret }) => secret === SEAL);
+
 /** They count as one party of the operator, whoever else is declared to keep the seal. */
-const slotHolders = (): readonly Fact[] =>
+export const slotHolderFacts = (): readonly Fact[] =>
   withBasis(
     assumed(
       'the custodians of a quorum, and whoever controls the device or service of a slot, can open the seal',

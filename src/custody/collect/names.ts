@@ -22,6 +22,8 @@ export const DATA_FOLDER = 'data-folder';
 export const OWN_MACHINE = 'your own machine';
 export const OWN_CLUSTER = 'your cluster';
 export const SEAL_FILE = 'seal-file';
+/** The other machine that a slot of the seal gets its key from. */
+export const SEAL_SERVICE = 'seal-service';
 export const SEAL = 'seal';
 /** The name of the seal on another machine that runs HSMs. */
 export const sealAtName = (host: string): string => `seal:${host}`;
@@ -99,7 +101,3 @@ export interface Names {
   readonly places: readonly string[];
   readonly secrets: readonly string[];
 }
-
-/** The step that takes a file of `lockholm init` off the data's disk. */
-export const moveRecoveryFile = (name: string): string =>
-  `Move the recovery folder’s file ${name} to a removable disk below /mnt, and restart the server with that place as recovery-folder.`;

@@ -23,8 +23,6 @@ export interface Question {
   /** The keys of the buckets that the report is about. */
   readonly bucketKeys?: readonly BucketKeyOf[];
   readonly disk?: DiskSubject | undefined;
-  /** A pool that had a copy. Its past readers count. */
-  readonly copiedToPool?: string;
   /** The collector adds these: the disks that may have content of `disk`, or the attached volumes of a key. */
   readonly relatives?: readonly Disk[];
 }

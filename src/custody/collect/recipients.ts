@@ -3,9 +3,8 @@
  * count for objects that were written later.
  */
 
-import { MAX_SESSION_MS, poolTopic, UNKNOWN_HOLDER } from '../../platform/audit/views/deliveries.ts';
+import { MAX_SESSION_MS, UNKNOWN_HOLDER } from '../../platform/audit/views/deliveries.ts';
 import { UNKNOWN_POOL } from '../../services/ec2/index.ts';
-import { bucketArn } from '../../services/s3/index.ts';
 import { ASK_OPERATOR, type Doubt, NEW_DATA } from '../doubts.ts';
 import { originOf } from './issued.ts';
 import type { KeyHistory } from './key-history.ts';
@@ -13,6 +12,7 @@ import { ANYBODY, KEPT_BY_PROVIDER, sseS3Name, XKS_PROVIDER } from './names.ts';
 import type { People } from './people.ts';
 import type { Question } from './question.ts';
 import type { Reach } from './reach.ts';
+import type { RelatedPlaces } from './related.ts';
 import type { Credentials, KnownBackup, Sources } from './sources.ts';
 import type { XksProxies } from './xks-proxies.ts';
 
@@ -31,44 +31,25 @@ const LATER_OBJECTS = 'Ask about an object that was written after that read, or 
 /** Returns the origins that may have received the subject's plaintext or data keys. `others` have access now. */
 export async function findRecipients(
   parts: RecipientParts,
-  question: Question,
-  keys: readonly KeyHistory[],
+  { question, keys, places, hasUntracedSource }: RelatedPlaces,
   others: ReadonlySet<string>,
 ): Promise<readonly (Doubt & { readonly origin: string })[]> {
   const { sources, reach } = parts;
-  const { bucketKeys = [], earlierBuckets = [], caller, disk, copiedToPool, contentSince = 0 } = question;
+  const { bucketKeys = [], caller, disk } = question;
   const pools = disk ? [disk, ...disk.earlier] : [];
   const formerOwners = pools.flatMap(({ account }) => (account === disk?.account ? [] : account));
   const unknownUntil = lastGap(parts, new Set([...keys.map(({ account }) => account), ...others]));
-  // A tenant must not learn who read a bucket that may be another account's.
-  const traced = earlierBuckets.flatMap(({ name, created, isVisible }) =>
-    name && (isVisible || sources.viewer === undefined) ? { arn: bucketArn(name), created } : [],
-  );
-  const topics = [
-    ...traced,
-    ...(copiedToPool ? [{ arn: poolTopic(copiedToPool), created: 0 }] : []),
-    ...pools.map(({ pool }) => ({
-      arn: poolTopic(pool),
-      created: disk?.earlier.length === 0 ? disk.created : 0,
-    })),
-    ...keys.flatMap(({ name, nameInFacts: arn, record }) =>
-      name ? { arn, created: Math.max(record?.created ?? 0, contentSince) } : [],
-    ),
-    ...bucketKeys.map(({ bucket }) => ({
-      arn: bucketArn(bucket.id),
-      created: Math.max(bucket.value.created, contentSince),
-    })),
-  ];
+  // What a service decrypts for a caller is on record for the bucket or pool that it came from, and reaches no other.
+  const hasOwnRecord = bucketKeys.length > 0 || disk !== undefined;
   const origins = new Set<string>();
-  for (const { arn, created } of topics) {
+  for (const { topic, since: created } of places) {
     if (created <= unknownUntil) origins.add(UNKNOWN_HOLDER);
-    for (const whole of await sources.deliveries(arn)) {
+    for (const whole of await sources.deliveries(topic)) {
       // A new data key opens nothing that the server has stored, so there only reads count.
       const onlyReads = 'object' in question.subject && whole.holder !== UNKNOWN_HOLDER;
       const last = onlyReads ? whole.lastRead || -1 : whole.last;
       const delivery = { ...whole, first: Math.max(whole.first, created), last };
-      // Data that S3 decrypts for a caller is on record for the bucket that it came from.
-      if (delivery.last < created || (delivery.of === 'service' && bucketKeys.length > 0)) continue;
+      if (delivery.last < created || (delivery.of === 'service' && hasOwnRecord)) continue;
       // The readers of a volume are on record for its pool, and count here only if the subject is the key.
       if (delivery.of === 'volume' && !('key' in question.subject)) continue;
       for (const holder of reach.issued.holdersOf(delivery))
@@ -103,7 +84,7 @@ export async function findRecipients(
     ),
     ...doubt(unrecorded, 'may have read it at a time that the audit log no longer covers'),
     ...doubt(
-      traced.length < earlierBuckets.length ? [ANYBODY] : [],
+      hasUntracedSource ? [ANYBODY] : [],
       'may have read it in a bucket or under a key that this report cannot trace',
       sources.viewer ? ASK_OPERATOR : NEW_DATA,
     ),

@@ -1,6 +1,6 @@
 /** The secrets in the files that settings name. operator/custody/setting-files.ts says which setting has which. */
 
-import { assumed, enforced, withBasis } from '../basis.ts';
+import { enforced, withBasis } from '../basis.ts';
 import { CLEAR, type Fact, type FactWithoutBasis, factsOfKind } from '../facts.ts';
 import type { BackupGroup } from './backups.ts';
 import { isVolumeKey } from './disks.ts';
@@ -66,7 +66,7 @@ const gives: Readonly<Record<FileSecret, Gives>> = {
   // The file is not compared with the keys, so it may have any material that was imported without a receipt.
   'init-material': ({ machine, keys }) => ({
     facts: [],
-    inFile: (machine.settingSecrets?.['init-material'] ? keys : [])
+    inFile: (machine.settingSecrets?.includes('init-material') ? keys : [])
       .flatMap(({ materials }) => materials)
       .filter(({ lineage }) => lineage.some(({ event, arrival }) => event === 'imported' && !arrival?.from))
       .map(({ id }) => id),
@@ -80,23 +80,12 @@ export function settingFileFacts(context: Context): readonly Fact[] {
     const { facts, inFile } = gives[name](context, name);
     if (inFile.length === 0) return [];
     const place = `settings-file:${name}`;
-    // The files of other nodes, and those of earlier settings, are unknown.
-    const isOffDisk = machine.settingSecrets?.[name] === 'other disk' && machine.nodes === undefined;
-    return [
-      ...withBasis(
-        enforced('the operating system', machine.host),
-        ...facts,
-        ...machinesOf(machine).map(({ host }) => ({ fact: 'place', place, kind: 'settings', host }) as const),
-        ...people.serversUser.map((party) => ({ fact: 'reader', party, place }) as const),
-        ...inFile.map((secret) => ({ fact: 'stored', secret, place, under: CLEAR }) as const),
-      ),
-      ...(isOffDisk
-        ? []
-        : withBasis(assumed('the file is not known to be on another disk than the data'), {
-            fact: 'reader',
-            party: 'thief-of-disk',
-            place,
-          })),
-    ];
+    return withBasis(
+      enforced('the operating system', machine.host),
+      ...facts,
+      ...machinesOf(machine).map(({ host }) => ({ fact: 'place', place, kind: 'settings', host }) as const),
+      ...people.serversUser.map((party) => ({ fact: 'reader', party, place }) as const),
+      ...inFile.map((secret) => ({ fact: 'stored', secret, place, under: CLEAR }) as const),
+    );
   });
 }

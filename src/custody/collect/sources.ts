@@ -27,23 +27,23 @@ export interface Machine {
     /** Whether the file exists now. It can be removed once the server has started. */
     readonly isThere: boolean;
     readonly inDataFolder: boolean;
-    readonly onDataDisk: boolean;
+    /** The ids of its present slots, without quorums that were never proved. If absent, it counts as a plain file. */
+    readonly slots?: readonly string[];
     /** Whether nothing on the machine opens it without its custodians. */
     readonly needsQuorum?: boolean;
     /** The present and former slots that a quorum, a device or another service can open. */
     readonly heldSlots?: readonly string[];
-    /** Set if only removed slots or earlier seals open it from the disk: the steps that end that. */
-    readonly leftoverSteps?: readonly string[];
-    readonly isDeclaredOffDisk?: boolean;
+    /** Set if removed slots or other seals on the machine open unattended: the steps that end that. */
+    readonly earlierSealSteps?: readonly string[];
     /** When its root key was last replaced, in milliseconds since the epoch. */
     readonly rotated?: number;
   };
   /** Ids of the access keys whose secrets are in the data folder's credentials file. */
   readonly accessKeysInFolder: readonly string[];
-  /** Whether the recovery folder, with the first account's root access key, may be on the data's disk. */
-  readonly hasRecoveryKeyOnDisk?: boolean;
-  /** Where the secrets of the present settings are. */
-  readonly settingSecrets?: Readonly<Partial<Record<FileSecret, 'data disk' | 'other disk'>>>;
+  /** Whether the recovery folder, with the first account's root access key, may be in the machine. */
+  readonly hasRecoveryKey?: boolean;
+  /** The secrets that the present settings use. */
+  readonly settingSecrets?: readonly FileSecret[];
   /** Every name under which nodes have reached `lockholm volume host`. */
   readonly volumeMachines?: readonly string[];
   /** Present if the data is in PostgreSQL, or has been. */
@@ -77,8 +77,8 @@ export interface KnownBackup {
   readonly deleted:
     | { readonly time: number; readonly how: 'removed' | 'declared'; readonly entry: string }
     | undefined;
-  /** The disk that the backup is on, or `moved` if it is no longer at its original path. If it was ever in a `bucket`, the provider may keep all of it. */
-  readonly where: 'data disk' | 'other disk' | 'moved' | 'bucket' | 'database';
+  /** `machine` is a folder that the server can open, and `moved` one that is no longer at its original path. If it was ever in a `bucket`, the provider may keep all of it. */
+  readonly where: 'machine' | 'moved' | 'bucket' | 'database';
 }
 
 export interface Credentials {

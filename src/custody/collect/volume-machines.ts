@@ -22,7 +22,6 @@ export function volumeMachineFacts(
   const clear = materials.find(({ id }) => id === UNENCRYPTED);
   const stored: readonly FactWithoutBasis[] = [
     { fact: 'place', place, kind: 'data', host },
-    { fact: 'reader', party: 'thief-of-disk', place },
     { fact: 'stored', secret: UNENCRYPTED, place, under: CLEAR },
   ];
   return [

@@ -9,8 +9,7 @@ import type { RulesRecord } from '../../platform/service/custodians/rules.ts';
 import type { Collected, Collector } from '../collect/collector.ts';
 import { claimsOf } from '../collect/hsm.ts';
 import { isImportersOnly } from '../collect/materials.ts';
-import { machinesOf } from '../collect/nodes.ts';
-import type { Machine } from '../collect/sources.ts';
+import { SEAL_SERVICE } from '../collect/names.ts';
 import { wayNamed } from '../ways.ts';
 import { newClusters } from '../what-if.ts';
 import type { FoundSubject } from './found-subject.ts';
@@ -22,12 +21,12 @@ export const caveatsOf = (
   level: Level,
   { name }: FoundSubject,
   collected: Collected,
-  { custodianContext, machine }: Collector,
+  { custodianContext }: Collector,
 ): readonly string[] =>
   isSafe(level)
     ? [
         ...(wayNamed(name) ? [] : delayedNoticeCaveats(custodianContext.custodians)),
-        ...subjectCaveats(collected, machine),
+        ...subjectCaveats(collected),
       ]
     : [];
 
@@ -42,7 +41,7 @@ export function delayedNoticeCaveats(custodians: RulesRecord | undefined): reado
 }
 
 /** Returns the caveats that the subject's own facts give. */
-function subjectCaveats(collected: Collected, machine: Machine): readonly string[] {
+function subjectCaveats(collected: Collected): readonly string[] {
   const { facts, backups, silent, readNotes } = collected;
   const holdings = collected.holdings.filter(({ cluster: { id } }) =>
     Object.values(newClusters).every((supposed) => supposed !== id),
@@ -61,7 +60,9 @@ function subjectCaveats(collected: Collected, machine: Machine): readonly string
     ),
     'no key was copied with the device’s own tools': clusters.some(({ device }) => device !== undefined),
     'the database was not rolled back': backups.some(({ backups: [first] }) => first?.kind === 'database'),
-    'a stolen machine cannot open its seal': machinesOf(machine).some(({ seal }) => seal.isDeclaredOffDisk),
+    'the seal’s other machine refuses a thief': facts.facts.some(
+      (fact) => fact.fact === 'place' && fact.place === SEAL_SERVICE,
+    ),
   };
   const made = Object.entries(assumptions).flatMap(([words, isMade]) => (isMade ? words : []));
   return [...(made.length === 0 ? [] : [`${ASSUMES} ${joinWords(made, 'and that')}.`]), ...readNotes];

@@ -73,6 +73,6 @@ export const crosswalk: readonly CrosswalkRow[] = [
     awsStates:
       'The key is used for one request and then removed from memory. Only a salted hash stays, to check later requests.',
     here: 'Whoever runs the server can take the key from a request, and read every object under it from then on.',
-    why: 'The key comes in clear with each request. Only a thief of the disk finds nothing that opens the objects.',
+    why: 'The key comes in clear with each request. Only a thief of the machine finds nothing that opens the objects.',
   },
 ];

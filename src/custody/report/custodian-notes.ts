@@ -70,9 +70,6 @@ function sealNotes(machine: Machine, credentials: readonly Credentials[]): reado
       'The verdicts go by the weakest slot of the seal, and keys in use are in the engine’s memory. The holders of these slots, past or present, count as one party',
       [...new Set(seals.flatMap(({ heldSlots = [] }) => heldSlots))],
     ),
-    ...(seals.some(({ isDeclaredOffDisk }) => isDeclaredOffDisk)
-      ? ['The operator declared that a copy of the disks cannot open a slot of the seal.']
-      : []),
   ];
   if (rotated === undefined) return slots;
   const exposed = exposedAfterRotation.map(([what, remedy]) => `${what} (${remedy})`);

@@ -41,6 +41,7 @@ const sentences: Readonly<Partial<Record<FactName, (...names: readonly string[])
   reader: (party, place) => `${party} can read ${place}`,
   retention: (place, days) => `${place} keeps deleted rows for at most ${days} days`,
   strong: (secret) => `${secret} withstands guessing`,
+  remote: (secret) => `${secret} needs another machine, which refuses a stolen one`,
   tls: (process) => `calls to ${process} are encrypted`,
 };
 

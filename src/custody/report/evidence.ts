@@ -2,8 +2,8 @@
 
 import type { Evidence } from '../ask/ladder.ts';
 import type { Cuts } from '../collect/access-path.ts';
-import type { Collected, Collector } from '../collect/collector.ts';
-import type { Fact, Facts } from '../facts.ts';
+import type { Collected, Collector, FactsOfCopies } from '../collect/collector.ts';
+import type { Facts } from '../facts.ts';
 import { factsOnOwnServer } from '../own-server.ts';
 import { factsWhileStopped } from '../stopped-server.ts';
 import { heldByTenant, isWithdrawn, NEW_MATERIAL, supposeHsms, supposeImported } from '../what-if.ts';
@@ -25,7 +25,7 @@ export async function collectEvidence(
 ): Promise<CollectedEvidence> {
   const collectAs = (subject: FoundSubject, stores?: 'connected' | 'disconnected') => {
     const collector = shared.withHsms(supposeHsms(sources.hsm, sources.now, stores));
-    const collect = async (each: FoundSubject, ofCopies?: () => Promise<readonly Fact[]>) => {
+    const collect = async (each: FoundSubject, ofCopies?: FactsOfCopies) => {
       const collected = await collector.collect(each, cuts, ofCopies);
       await sources.admit?.(each, collected);
       const facts = supposeFacts(collected.facts, each);

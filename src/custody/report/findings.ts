@@ -3,6 +3,7 @@
 import { isYes, levelOf } from '../../core/levels.ts';
 import type { AccessPath } from '../collect/access-path.ts';
 import { ANY_ACCOUNT, ANYBODY, credentialName, HIDDEN_ACCOUNT, SEAL, unlockName } from '../collect/names.ts';
+import { THIEF } from '../collect/thief.ts';
 import { CLEAR, type Fact, factsOfKind, TENANT } from '../facts.ts';
 import { joinWords, namesOf, partyWords } from './party-names.ts';
 import { diskStates, type SubjectReport } from './report.ts';
@@ -25,7 +26,7 @@ interface Check {
   readonly title: string;
   /** Whether every subject is named, however many there are. */
   readonly namesAll?: true;
-  /** Returns the actor that a sentence is about. The default is a thief of the disk. */
+  /** Returns the actor that a sentence is about. The default is a thief of the machine. */
   readonly actor?: (subject: SubjectReport, start: string) => string;
   /** Returns the starts of sentences, which the subjects' names complete. */
   readonly find: (subject: SubjectReport) => readonly string[];
@@ -90,7 +91,7 @@ const checks: readonly Check[] = [
     title: 'HSM secrets on disk',
     find: ({ facts }) =>
       when(
-        onDataDisk(facts).some((secret) => secret.startsWith(unlockName(''))),
+        stolenInClear(facts).some((secret) => secret.startsWith(unlockName(''))),
         'an unlock code and a password, saved on the machine of the server or of the HSMs, give access to',
       ),
   },
@@ -98,19 +99,19 @@ const checks: readonly Check[] = [
     title: 'Seal beside the data',
     find: ({ facts, rows }) =>
       when(
-        onDataDisk(facts).includes(SEAL) &&
+        stolenInClear(facts).includes(SEAL) &&
           isUnderSeal(facts) &&
           rows.some(({ actor, cells }) => actor.id === THIEF && cells.M.answer === 'alone'),
-        'one stolen disk has all that is needed to decrypt',
+        'a stolen machine has all that is needed to decrypt',
       ),
   },
   {
     title: 'Access key beside the data',
     find: (subject) =>
       when(
-        onDataDisk(subject.facts).includes(credentialName(subject.account)) &&
+        stolenInClear(subject.facts).includes(credentialName(subject.account)) &&
           readers(subject).includes(THIEF),
-        'the file credentials on the data’s disk gives access to',
+        'a file credentials on the machine gives access to',
       ),
   },
   {
@@ -151,7 +152,6 @@ export const findingsOf = (all: readonly SubjectReport[]): readonly Finding[] =>
     });
   });
 
-const THIEF = 'thief-of-disk';
 const isPublic = ({ origin }: AccessPath): boolean => origin === ANYBODY || origin === ANY_ACCOUNT;
 const reads = ({ isCertain }: AccessPath): string => (isCertain ? 'can read' : 'may be able to read');
 
@@ -183,8 +183,8 @@ function sharing(subject: SubjectReport, abroad: boolean): readonly string[] {
   });
 }
 
-/** Returns the secrets that are unencrypted on the disk of the data folder. */
-function onDataDisk(facts: readonly Fact[]): readonly string[] {
+/** Returns the secrets that a thief of the machine finds unencrypted. */
+function stolenInClear(facts: readonly Fact[]): readonly string[] {
   const places = factsOfKind(facts, 'reader').flatMap(({ party, place }) => (party === THIEF ? place : []));
   return factsOfKind(facts, 'stored').flatMap(({ secret, place, under }) =>
     under === CLEAR && places.includes(place) ? secret : [],

@@ -2,17 +2,17 @@
 
 import { isSafe } from '../../core/levels.ts';
 import { copiesTopic, IN_PLACE, poolTopic } from '../../platform/audit/views/deliveries.ts';
-import { relatedArns } from '../../services/kms/index.ts';
 import { bucketArn } from '../../services/s3/index.ts';
 import { actorsOf } from '../actors.ts';
 import { Ladder } from '../ask/ladder.ts';
 import { mainParties } from '../ask/main-parties.ts';
 import { recorded, withBasis } from '../basis.ts';
-import type { Collected, Collector } from '../collect/collector.ts';
+import type { Collected, Collector, FactsOfCopies } from '../collect/collector.ts';
 import { disclosedCopyFacts } from '../collect/disclosures.ts';
 import { hasCopy } from '../collect/earlier-keys.ts';
 import { ANYBODY, bucketName } from '../collect/names.ts';
 import { usedMaterials } from '../collect/objects.ts';
+import { type RelatedPlace, sourcePlaces } from '../collect/related.ts';
 import type { Sources } from '../collect/sources.ts';
 import { ASK_OPERATOR, type Doubt, NEW_DATA } from '../doubts.ts';
 import { type Fact, factsOfKind } from '../facts.ts';
@@ -38,13 +38,13 @@ interface Destination {
 interface Parts {
   readonly sources: ReporterParts;
   readonly collector: Collector;
-  collect(found: FoundSubject, ofCopies?: () => Promise<readonly Fact[]>): Promise<Collected>;
+  collect(found: FoundSubject, ofCopies?: FactsOfCopies): Promise<Collected>;
 }
 
 /** Collects a subject's facts. A party that can read where its data was copied to is at best "not known". */
 export async function collectWithCopies(parts: Parts, found: FoundSubject): Promise<Collected> {
-  return parts.collect(found, async () => {
-    const destinations = await holdersOf(parts.sources, found);
+  return parts.collect(found, async ({ places }) => {
+    const destinations = await holdersOf(parts.sources, found, places);
     if (destinations.length > MAX_DESTINATIONS) return untraced(parts);
     return (await Array.fromAsync(destinations, (each) => doubtsAbout(parts, found, each))).flat();
   });
@@ -54,7 +54,11 @@ export async function collectWithCopies(parts: Parts, found: FoundSubject): Prom
  * Returns every other subject that holds some of this one's data. A new kind of subject does not compile until it says
  * how its data can leave.
  */
-async function holdersOf(sources: Sources, found: FoundSubject): Promise<readonly Destination[]> {
+async function holdersOf(
+  sources: Sources,
+  found: FoundSubject,
+  places: readonly RelatedPlace[],
+): Promise<readonly Destination[]> {
   switch (found.kind) {
     case 'hsm-cluster':
       return (await transferredKeySubjects(sources.rows, found)).map(({ name }) => ({
@@ -72,35 +76,31 @@ async function holdersOf(sources: Sources, found: FoundSubject): Promise<readonl
     case 'object':
     case 'volume':
     case 'snapshot':
-      return destinationsOf(sources, found);
+      return destinationsOf(sources, found, places);
   }
 }
 
 /** Returns the places with copies, and with copies of those. */
 async function destinationsOf(
-  { deliveries, viewer }: Sources,
-  { kind, name, keys, disk, bucketKeys = [], earlierBuckets = [], contentSince = 0 }: FoundSubject,
+  { deliveries }: Sources,
+  { kind }: FoundSubject,
+  places: readonly RelatedPlace[],
 ): Promise<readonly Destination[]> {
-  const own = [
-    ...bucketKeys.map(
-      ({ bucket }) => [bucketArn(bucket.id), Math.max(bucket.value.created, contentSince)] as const,
-    ),
-    ...(disk ? [disk, ...disk.earlier] : []).map(({ pool }) => [poolTopic(pool), 0] as const),
-  ];
-  const related = [name, ...keys.flatMap(({ record }) => (record ? relatedArns(record) : []))];
-  const queue: (readonly [string, number])[] = kind === 'key' ? related.map((arn) => [arn, 0]) : [...own];
+  // The data of a key is whatever it encrypts. Other copies of a subject's sources have the same content.
+  const starts = places.filter(
+    (place) => (place.kind === 'key') === (kind === 'key') && place.relation !== 'twin',
+  );
+  const own = starts.flatMap(({ topic, relation }) => (relation === 'own' ? topic : []));
+  const queue = starts.map(({ topic, since }): readonly [string, number] => [topic, since]);
   // A copy under another name in the same bucket is covered, unless the subject is a single object.
-  const covered = new Set(kind === 'object' ? [] : queue.map(([arn]) => arn));
-  // Other copies of the subject's sources have the same content.
-  for (const { name: source, created, isVisible } of earlierBuckets)
-    if (source && (isVisible || viewer === undefined)) queue.push([bucketArn(source), created]);
+  const covered = new Set(kind === 'object' ? [] : own);
   const found = new Map<string, Destination>();
   for (const [source, since] of queue)
     for (const { holder: place, of, first, last } of await deliveries(copiesTopic(source))) {
       const from = Math.max(first, since);
       if (last < since || covered.has(place) || (found.get(place)?.since ?? Infinity) <= from) continue;
       // An object's own row has its earlier keys.
-      if (of === IN_PLACE && own.some(([arn]) => arn === place)) continue;
+      if (of === IN_PLACE && own.includes(place)) continue;
       if (found.set(place, { place, since: from, key: of }).size > MAX_DESTINATIONS)
         return [...found.values()];
       queue.push([place, from]);
@@ -121,10 +121,10 @@ async function bucketDoubts(parts: Parts, found: FoundSubject, { place, since }:
   const present = await unlessRefused(findWithHistory(sources, bucketName(bucket)));
   // Deleted objects are traced below, from the time of the copy.
   const copy = present?.isEmptied ? undefined : present;
-  const earlierBuckets = [{ name: bucket, created: since, isVisible: copy !== undefined }];
+  const traced = sourcePlaces(sources, [{ name: bucket, created: since, isVisible: copy !== undefined }]);
   const doubts = [
     ...(copy ? await copyDoubts(parts, found, copy) : []),
-    ...(await collector.callers.receivedFacts({ ...found, earlierBuckets }, [], new Set())),
+    ...(await collector.callers.receivedFacts({ question: found, keys: [], ...traced }, new Set())),
   ];
   if (copy?.bucketKeys?.every(({ bucket }) => bucket.value.created <= since)) return doubts;
   // The bucket has been emptied, deleted or created again, but the disk or a backup may still have the copy.
@@ -148,9 +148,13 @@ async function poolDoubts(parts: Parts, found: FoundSubject, { place, key }: Des
   const [disk] = disks.inPool(pool);
   const isReplaced = found.disk?.supposed === 'replaced';
   if (disk && !(isReplaced && disk.account === found.account)) return namedDoubts(parts, found, disk.arn);
+  const places = [{ kind: 'pool', topic: place, since: 0, relation: 'own' }] as const;
   const mayRemain = !isReplaced && (await disks.remains(pool, backups));
   return [
-    ...(await callers.receivedFacts({ ...found, copiedToPool: pool }, [], new Set())),
+    ...(await callers.receivedFacts(
+      { question: found, keys: [], places, hasUntracedSource: false },
+      new Set(),
+    )),
     ...(mayRemain ? await namedDoubts(parts, found, key) : []),
   ];
 }

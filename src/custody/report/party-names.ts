@@ -97,23 +97,18 @@ export const partyNames: Readonly<Record<PartyKind | JointKind, PartyNames>> = {
   credential: defineNames('an access key of yours', 'access key', 'access key', 'access keys'),
   'other-account': defineNames('another account', 'outsider', 'other account'),
   'former-administrator': defineNames('a former administrator', 'former administrator'),
-  'thief-of-disk': defineNames('a thief of the disk', 'thief of the disk', 'disk thief'),
+  'thief-of-disk': defineNames(
+    'a thief of the machine',
+    'thief of the machine',
+    ...['thief of the machine', 'thief of the stopped machine', 'thief of the disk', 'disk thief'],
+  ),
   'thief-of-backup': defineNames(
     'a thief of a backup',
     'thief of a backup',
     'thief of the backup',
     'backup thief',
   ),
-  'thief-of-running-machine': defineNames(
-    'a thief of the running machine',
-    'thief of the running machine',
-    'thief of the machine',
-  ),
-  'thief-of-stopped-machine': defineNames(
-    'a thief of the stopped machine',
-    'thief of the stopped machine',
-    'thief of the machine',
-  ),
+  'thief-of-running-machine': defineNames('a thief of the running machine', 'thief of the running machine'),
 };
 
 /** The kinds of parties that own the keys. */

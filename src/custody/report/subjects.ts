@@ -56,7 +56,7 @@ export async function findSubject(rows: Rows, given: string): Promise<FoundSubje
 
 /** Like `findSubject`, but a bucket also gets the materials of its deleted objects. Verdicts MUST rest on this. */
 export async function findWithHistory(sources: Sources, given: string): Promise<FoundSubject> {
-  const found = withSkew(sources, await findSubject(sources.rows, given));
+  const found = await findSubject(sources.rows, given);
   const { kind, materials = [], earlier = [], bucketKeys: [own] = [] } = found;
   if (kind !== 'bucket' || own === undefined) return found;
   const addsNothing = ({ under, lastStored = Infinity }: EarlierMaterial): boolean =>
@@ -83,14 +83,6 @@ export async function findWithHistory(sources: Sources, given: string): Promise<
     under: known.map(({ key, material }) => ({ material, key: key.name, objects: 0 })),
   };
 }
-
-/** A read that began just before a write may have seen it, and the clocks of nodes differ. */
-const SKEW_MS = { server: 1000, nodes: 300_000 };
-
-const withSkew = ({ isNode }: Sources, found: FoundSubject): FoundSubject =>
-  found.contentSince
-    ? { ...found, contentSince: found.contentSince - SKEW_MS[isNode ? 'nodes' : 'server'] }
-    : found;
 
 const looksLikeKey = (text: string): boolean =>
   text.startsWith('arn:') || text.startsWith('alias/') || parseKeyId(text) !== undefined;

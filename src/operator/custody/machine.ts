@@ -3,26 +3,21 @@
 import { existsSync } from 'node:fs';
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { hostname } from 'node:os';
-import { basename, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { type BackupRecord, listBackups } from '../../backup/record.ts';
 import { RESTORE_ROW, restoreTable } from '../../backup/restore/suspension.ts';
 import { isLoopback } from '../../core/loopback.ts';
+import { quoteForShell } from '../../core/printable.ts';
 import { processUser } from '../../core/process-user.ts';
-import { moveRecoveryFile, REPLACED_DATA } from '../../custody/collect/names.ts';
+import { REPLACED_DATA } from '../../custody/collect/names.ts';
 import type { KnownBackup, Machine } from '../../custody/collect/sources.ts';
+import { moveOffMachine, ROTATE_SEAL, TAKE_RECOVERY_FOLDER } from '../../custody/seal-steps.ts';
 import { listAccounts } from '../../platform/auth/accounts.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { replacedPath } from '../../platform/files/data-files.ts';
-import { shareDisk } from '../../platform/files/disks.ts';
 import { listIfExists } from '../../platform/files/missing-files.ts';
-import {
-  hasKeyInClear,
-  hasKeyInClearIn,
-  openingSlots,
-  otherSeals,
-  type SealState,
-} from '../../seal/state.ts';
+import { hasKeyInClearIn, openingSlots, otherSeals, type SealState } from '../../seal/state.ts';
 import { clusterTable, hsmBackupTable } from '../../services/cloudhsm/index.ts';
 import type { ServerFacts } from '../parts.ts';
 
@@ -35,7 +30,7 @@ export async function machineOf(
   const [state, names] = await Promise.all([seal({ call: 'describe' }), readdir(data)]);
   const files = names.filter((name) => name.startsWith('credentials'));
   const accessKeys = await Promise.all(files.map((name) => accessKeysIn(join(data, name))));
-  const left = recoveryFolder === null ? [] : await namesOnDataDisk(recoveryFolder, data);
+  const left = recoveryFolder === null ? [] : await namesInRecoveryFolder(recoveryFolder);
   const isLeft = (start: string) => left.some((name) => name.startsWith(start));
   return {
     host: hostname(),
@@ -44,15 +39,13 @@ export async function machineOf(
     listensBeyondHost: !isLoopback(listenHost),
     seal: await weakestSlot(isLeft('seal') ? withRecoveryCopy(state) : state, data),
     accessKeysInFolder: accessKeys.flat(),
-    ...(isLeft('credentials') && { hasRecoveryKeyOnDisk: true }),
+    ...(isLeft('credentials') && { hasRecoveryKey: true }),
   };
 }
 
-/** Lists the recovery folder, unless it is away or on another disk. If only root can look, it has what `init` put there. */
-async function namesOnDataDisk(folder: string, data: string): Promise<readonly string[]> {
-  if ((await isOnDiskOf(data, folder)) === false) return [];
-  return listIfExists(folder).catch(() => ['seal', 'credentials']);
-}
+/** Lists the recovery folder, unless it is out of the machine. If only root can look, it has what `init` put there. */
+const namesInRecoveryFolder = (folder: string): Promise<readonly string[]> =>
+  listIfExists(folder).catch(() => ['seal', 'credentials']);
 
 /** This stands for the path of that copy, which the server may be unable to reach. */
 const RECOVERY_COPY = '';
@@ -64,56 +57,49 @@ function withRecoveryCopy(state: SealState): SealState {
   return { ...state, Copies: [...Copies, { Path: RECOVERY_COPY, Slots: all }] };
 }
 
-/** A program or a PIN may be anywhere, so its slot counts as a file slot unless it is declared off the disk. */
+/** Only a quorum cannot open unattended. A program or a device is stolen with the machine, as a file is. */
+const opensUnattended = ({ Kind }: { readonly Kind: string }): boolean => Kind !== 'quorum';
+
 async function weakestSlot(state: SealState, data: string): Promise<Machine['seal']> {
   const { Path: path, Slots, RemovedSlots, Rotated } = state;
-  const onDisk = await Promise.all(
-    [state, ...otherSeals(state)].map(({ Path }) => Path === RECOVERY_COPY || isOnDiskOf(data, Path)),
+  const found = await Promise.all(
+    [state, ...otherSeals(state)].map(({ Path }) => Path === RECOVERY_COPY || canOpen(Path)),
   );
-  const isFound = onDisk.some((each) => each !== undefined);
-  // If the seal was removed after the start, its disk is unknown, so assume that it is the data disk.
-  const isOnDataDisk = !isFound || onDisk.includes(true);
-  const programs = openingSlots(state).filter(({ Kind }) => Kind === 'command' || Kind === 'pkcs11');
-  const isInClear = hasKeyInClear(state);
-  const needsQuorum = !isInClear && programs.length === 0;
-  const steps = leftoverSteps(state, onDisk[0] === false);
+  const needsQuorum = !openingSlots(state).some(opensUnattended);
+  const steps = earlierSealSteps(state, data);
   const holders = [...Slots, ...RemovedSlots].filter(({ Kind }) => Kind !== 'file').map(({ Id }) => Id);
   return {
     path,
-    isThere: isFound && !needsQuorum,
+    isThere: found.includes(true) && !needsQuorum,
     inDataFolder: hasKeyInClearIn(data, state),
-    onDataDisk: isOnDataDisk && (isInClear || programs.some(({ OffDisk }) => !OffDisk)),
-    ...(steps.length > 0 && { leftoverSteps: steps }),
+    slots: Slots.filter(({ Proved }) => Proved).map(({ Id }) => Id),
+    ...(steps.length > 0 && { earlierSealSteps: steps }),
     ...(needsQuorum && { needsQuorum }),
     ...(holders.length > 0 && { heldSlots: [...new Set(holders)] }),
-    ...(programs.some(({ OffDisk }) => OffDisk) && { isDeclaredOffDisk: true }),
     ...(Rotated !== undefined && { rotated: Date.parse(Rotated) }),
   };
 }
 
-/** Returns the steps that remove what a copy of the disk opens, if that is none of the present slots. */
-function leftoverSteps({ Copies = [], ...state }: SealState, isOnOtherDisk: boolean): readonly string[] {
-  const isOnDisk = ({ Kind, OffDisk }: { Kind: string; OffDisk: boolean }) => Kind !== 'quorum' && !OffDisk;
-  const copies = Copies.filter(({ Slots }) => Slots.some(isOnDisk)).map(({ Path }) =>
-    Path === RECOVERY_COPY
-      ? moveRecoveryFile('seal')
-      : `Remove the file ${basename(Path)} from the data folder.`,
-  );
-  const move = 'Move the seal to another disk, and restart the server with --seal and its path.';
-  if (state.Slots.some(isOnDisk)) return isOnOtherDisk || copies.length === 0 ? copies : [move, ...copies];
-  if (!openingSlots(state).some(isOnDisk)) return copies;
+/** Returns the steps that remove whatever opens unattended besides the present slots. They show a tenant no path. */
+function earlierSealSteps(state: SealState, data: string): readonly string[] {
+  const removal = (path: string) => {
+    if (path === RECOVERY_COPY) return TAKE_RECOVERY_FOLDER;
+    if (path === state.Next?.Path) return 'Install the next seal, as lockholm seal show describes.';
+    const folder = dirname(path) === data ? 'DATA_FOLDER' : 'SEAL_FOLDER';
+    return moveOffMachine(`${folder}/${quoteForShell(basename(path))}`);
+  };
+  const removed = state.RemovedSlots.filter(({ Generation }) => Generation === state.Generation);
   return [
-    ...(openingSlots({ ...state, Retired: [] }).some(isOnDisk) ? ['lockholm seal rotate --yes'] : []),
-    'Move the earlier seals, which lockholm seal show lists, off the machine.',
-    ...copies,
+    ...otherSeals(state).flatMap(({ Path, Slots }) => (Slots.some(opensUnattended) ? removal(Path) : [])),
+    ...(removed.some(opensUnattended) ? [ROTATE_SEAL] : []),
   ];
 }
 
-/** Whether the thief of the data's disk gets `path`, as on another partition. Undefined if it cannot be accessed. */
-export const isOnDiskOf = (data: string, path: string): Promise<boolean | undefined> =>
-  Promise.all([stat(data), stat(path)])
-    .then(([one, other]) => one.dev === other.dev || shareDisk(data, path))
-    .catch(() => undefined);
+const canOpen = (path: string): Promise<boolean> =>
+  stat(path).then(
+    () => true,
+    () => false,
+  );
 
 /** Returns the access key ids of all profiles in a credentials file. */
 async function accessKeysIn(path: string): Promise<readonly string[]> {
@@ -153,7 +139,7 @@ async function listCopies(rows: Rows, data: string): Promise<readonly BackupReco
 /** Returns every backup that holds or held anything, including deleted ones, with its current location. */
 export async function knownBackups(rows: Rows, data: string): Promise<readonly KnownBackup[]> {
   const all = await listCopies(rows, data);
-  return Promise.all(all.flatMap((value) => (value.holds === undefined ? [] : [toKnownBackup(value, data)])));
+  return Promise.all(all.flatMap((value) => (value.holds === undefined ? [] : [toKnownBackup(value)])));
 }
 
 /** Returns the ids of the HSM backups that are contained in an existing server backup. */
@@ -172,11 +158,10 @@ export async function copiedHsmBackups(rows: Rows, data: string): Promise<Readon
   return copied;
 }
 
-async function toKnownBackup(record: BackupRecord, data: string): Promise<KnownBackup> {
+async function toKnownBackup(record: BackupRecord): Promise<KnownBackup> {
   const { id, path, created, completed, holds, deleted } = record;
-  // A repository may be on a mount that hangs, so its place comes from the record.
-  const isRecorded = record.kind === 'repository' && deleted === undefined;
-  const onDisk = isRecorded ? record.onDataDisk !== false : await isOnDiskOf(data, path);
+  // A repository may be on a mount that hangs, so it counts as there without a look.
+  const isThere = (record.kind === 'repository' && deleted === undefined) || (await canOpen(path));
   return {
     id,
     path,
@@ -187,13 +172,6 @@ async function toKnownBackup(record: BackupRecord, data: string): Promise<KnownB
     ...(record.days !== undefined && { days: record.days }),
     ...(holds?.hsmImages && { hsmImages: holds.hsmImages }),
     deleted: deleted && { time: deleted.time, how: deleted.how, entry: deleted.eventId },
-    where:
-      record.provider !== undefined
-        ? 'bucket'
-        : onDisk === undefined
-          ? 'moved'
-          : onDisk
-            ? 'data disk'
-            : 'other disk',
+    where: record.provider !== undefined ? 'bucket' : isThere ? 'machine' : 'moved',
   };
 }

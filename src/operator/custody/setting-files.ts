@@ -1,10 +1,9 @@
-/** The secret in each file that a setting names, and where those files are. */
+/** The secret in each file that a setting names. */
 
-import type { FileSecret, Machine } from '../../custody/collect/sources.ts';
+import type { FileSecret } from '../../custody/collect/sources.ts';
 import type { Settings } from '../../settings/values.ts';
 import { readInit } from '../init/file.ts';
 import { itemsOf, sections } from '../init/schema.ts';
-import { isOnDiskOf } from './machine.ts';
 
 /** The settings that could name a file: those with free text, or with a list of records. */
 type OpenSetting = {
@@ -69,7 +68,7 @@ const settingFiles = {
   objectsRegion: 'no file',
   publicUrl: 'no file',
   s3Domain: 'no file',
-  // The files that this URL names, and a password in it, count as `database-password` on the data disk.
+  // The files that this URL names, and a password in it, count as `database-password`.
   store: 'no file',
   trustedProxies: 'no file',
   webIdentityIssuers: 'no file',
@@ -105,14 +104,8 @@ function hasSecrets(init: string): boolean {
   }
 }
 
-/** A secret counts as on the data disk unless every file with it is known to be on another. */
-export async function settingSecrets(settings: Settings): Promise<NonNullable<Machine['settingSecrets']>> {
-  const found: Partial<Record<FileSecret, 'data disk' | 'other disk'>> = {};
-  for (const name of Object.keys(isUsed) as SecretSetting[]) {
-    if (!isUsed[name](settings)) continue;
-    const [secret, path] = [settingFiles[name], settings[name]];
-    const isElsewhere = path !== null && (await isOnDiskOf(settings.data, path)) === false;
-    found[secret] = isElsewhere && found[secret] !== 'data disk' ? 'other disk' : 'data disk';
-  }
-  return found;
-}
+/** Returns the secrets that the settings use. */
+export const settingSecrets = (settings: Settings): readonly FileSecret[] =>
+  (Object.keys(isUsed) as SecretSetting[]).flatMap((name) =>
+    isUsed[name](settings) ? settingFiles[name] : [],
+  );

@@ -92,7 +92,7 @@ async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<Fron
   const all: FrontSources['all'] = {
     rows,
     now,
-    machine: async () => ({ ...(await machine()), settingSecrets: await settingSecrets(settings) }),
+    machine: async () => ({ ...(await machine()), settingSecrets: settingSecrets(settings) }),
     isNode,
     get declared() {
       return server.facts();

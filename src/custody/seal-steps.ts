@@ -1,0 +1,22 @@
+/**
+ * The steps to a seal that a stolen machine cannot open: docs/operate/seals.md. A command starts in lower case, work by
+ * hand is a sentence, and words in capitals are for the reader to fill in.
+ */
+
+export const ADD_QUORUM = [
+  'Have three people each run age-keygen -o KEY_FILE on their own machine, and send you the public key.',
+  'lockholm seal add quorum --threshold 2 first=PUBLIC_KEY_1 second=PUBLIC_KEY_2 third=PUBLIC_KEY_3',
+  'lockholm seal unseal --identity KEY_FILE_1',
+  'lockholm seal unseal --identity KEY_FILE_2',
+];
+
+/** Until a rotation, what is left of the file on its disk may open the seal through a removed slot. */
+export const ROTATE_SEAL = 'lockholm seal rotate --yes';
+
+/** `path` MUST be quoted for the shell. */
+export const moveOffMachine = (path: string): string => `mv ${path} REMOVABLE_DISK/`;
+
+export const TAKE_RECOVERY_FOLDER = 'Take the recovery folder out of the machine, and put it in a safe.';
+
+export const COST_OF_QUORUM =
+  'After every reboot, the server serves nothing until two of the people run lockholm seal unseal.';
