@@ -100,7 +100,7 @@ test('backups with the same content count as one place, and each is listed', asy
   const places = facts.flatMap((fact) =>
     fact.fact === 'place' && fact.kind === 'backup' ? [fact.place] : [],
   );
-  assert.deepEqual(places, ['backups on another disk (1)']);
+  assert.deepEqual(places, ['backups on the machine (1)']);
   assert.deepEqual(
     lineage[0]?.inBackups,
     backups.map(({ id }) => id),

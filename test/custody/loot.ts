@@ -7,6 +7,7 @@ import { callUnchecked } from '../../src/cli/operator-client.ts';
 import { allTables } from '../../src/operator/subsystems.ts';
 import { BucketClient } from '../../src/platform/bucket/client.ts';
 import type { BucketSettings } from '../../src/platform/bucket/settings.ts';
+import { ServerSeal } from '../../src/seal/supervisor/server-seal.ts';
 import { copyFolder } from '../../tools/tour/order/copy-folder.ts';
 import { cipherOf } from '../backup/site.ts';
 import { readCredentials } from '../clients/environment.ts';
@@ -20,6 +21,8 @@ export interface Loot {
   readonly hasSocket?: boolean;
   /** Whether it has the content of the backup's bucket without credentials, as its provider does. */
   readonly hasBucket?: boolean;
+  /** Whether it controls the machine on which the tenant's HSMs run unlocked. No attempt here reads memory. */
+  readonly hasHsmMachine?: boolean;
 }
 
 export interface Target {
@@ -50,7 +53,7 @@ export class Attacker {
     for (const file of credentials)
       if (await this.#decrypts(server, readCredentials(file))) ways.push('an access key from a file');
     if (hasSocket && (await this.#decryptsAsStaff(server))) ways.push('the socket');
-    const [seal] = seals;
+    const seal = seals.find(opensByItself);
     if (seal === undefined) return ways;
     for (const from of dataFolders)
       if (await this.#serves(from, seal, (data) => copyFolder(from, data))) ways.push('the data folder');
@@ -120,6 +123,11 @@ export class Attacker {
     return (await kms('Decrypt', { CiphertextBlob })).status === 200;
   }
 }
+
+const opensByItself = (path: string): boolean =>
+  new ServerSeal(path, () => ({ data: dirname(path), sealCommand: null, sealPkcs11: null }))
+    .describe()
+    .Slots.some(({ Kind }) => Kind === 'file');
 
 /** Recognises the files by their content or by the names that Lockholm gives them, and knows nothing of the set-up. */
 async function search(folders: readonly string[]) {

@@ -1,6 +1,6 @@
 /**
- * Draws set-ups: where the seal, the credentials and the backups are, where the key is, and who is under which law. Each
- * party then acts with just what it has. No read may follow a "No" or an "Only through". LOCKHOLM_FUZZ multiplies the
+ * Draws set-ups: where the seal, the credentials and the backups are, where the key is, whose the tenant's
+ * machine is, and who is under which law. A thief takes the whole machine. Each party then acts with just what it has. No read may follow a "No" or an "Only through". LOCKHOLM_FUZZ multiplies the
  * number of set-ups.
  */
 import assert from 'node:assert/strict';
@@ -16,6 +16,7 @@ import { isSafe } from '../../src/core/levels.ts';
 import { createSealFile } from '../../src/engine/seal/file.ts';
 import { BucketClient } from '../../src/platform/bucket/client.ts';
 import { readCredentials } from '../clients/environment.ts';
+import { sealWhen, sendShares, twoOfThree } from '../seal/commands.ts';
 import { anyCaller, succeeded } from '../support/any-service.ts';
 import { bucketFlags, startLockholmStore } from '../support/buckets.ts';
 import { HsmUser, waitFor } from '../support/cloudhsm.ts';
@@ -25,9 +26,8 @@ import { startProcess } from '../support/server.ts';
 import { keyInStore, storeReaches } from './key-in-store.ts';
 import { Attacker, type Loot } from './loot.ts';
 
-/** The second disk of the server's machine. Where it is on the same file system, it is part of the first. */
+/** The second disk of the server's machine, on another file system if there is one. */
 const SECOND_DISK = (await stat('/dev/shm').catch(() => undefined)) ? '/dev/shm' : tmpdir();
-const hasTwoDisks = (await stat(SECOND_DISK)).dev !== (await stat(tmpdir())).dev;
 
 const store = await startLockholmStore();
 after(() => store.stop());
@@ -55,16 +55,26 @@ const draw = () => ({
     'second disk',
     'second disk',
     'copied to the second disk',
+    'quorum',
   ] as const),
   credentials: pick(['data folder', 'renamed', 'taken away', 'taken away'] as const),
   backup: pick(['none', 'first disk', 'second disk', 'bucket'] as const),
   bucketCredentials: pick(['first disk', 'second disk'] as const),
   key: pick(['KMS', 'KMS', 'HSMs here', 'own HSMs', 'own HSMs, disconnected'] as const),
   machine: pick(['own', 'rented', 'rented, undeclared'] as const),
+  tenantsMachine: pick(['own', 'rented', 'rented, undeclared'] as const),
   isSelfHosted: pick([true, false]),
-  laws: { operator: drawLaw(), Acme: drawLaw(), Vault: drawLaw() },
+  laws: { operator: drawLaw(), Acme: drawLaw(), Vault: drawLaw(), Rack: drawLaw() },
 });
 type SetUp = ReturnType<typeof draw>;
+
+const german = { declared: 'DE', reachedBy: ['DE', 'EU'] } as const;
+const allGerman = {
+  operator: german,
+  Acme: german,
+  Vault: german,
+  Rack: { declared: undefined, reachedBy: ['US'] },
+};
 
 /** The first set-ups are partly fixed, so that every run tries each way to read. */
 const fixed: readonly Partial<SetUp>[] = [
@@ -83,12 +93,23 @@ const fixed: readonly Partial<SetUp>[] = [
     machine: 'rented, undeclared',
   },
   { seal: 'second disk', credentials: 'renamed', key: 'HSMs here', machine: 'rented' },
-  { credentials: 'data folder', key: 'own HSMs, disconnected' },
+  { credentials: 'data folder', key: 'own HSMs, disconnected', tenantsMachine: 'own' },
+  { seal: 'second disk', credentials: 'taken away', backup: 'second disk', key: 'KMS' },
+  { seal: 'quorum', credentials: 'taken away', backup: 'none', key: 'KMS' },
+  {
+    key: 'own HSMs',
+    tenantsMachine: 'rented, undeclared',
+    machine: 'own',
+    isSelfHosted: true,
+    laws: allGerman,
+  },
 ];
 
-function declarationsOf({ laws, machine, isSelfHosted, key, backup }: SetUp) {
+function declarationsOf({ laws, machine, tenantsMachine, isSelfHosted, key, backup }: SetUp) {
   const company = (party: string, kind: string) => ({ fact: 'party', party, kind, owner: party });
+  const hsms = key.startsWith('own') ? tenantsMachine : undefined;
   const named = [
+    ...(hsms === 'rented' ? ['Rack'] : []),
     'operator',
     ...(machine === 'rented' ? ['Acme'] : []),
     ...(backup === 'bucket' ? ['Vault'] : []),
@@ -100,11 +121,10 @@ function declarationsOf({ laws, machine, isSelfHosted, key, backup }: SetUp) {
       ? [company('Acme', 'host-provider'), { fact: 'provider', party: 'Acme', host: 'this' }]
       : []),
     ...(backup === 'bucket' ? [company('Vault', 'backup-provider')] : []),
-    ...(key.startsWith('own')
-      ? [
-          { fact: 'root', party: 'tenant', host: 'localhost' },
-          { fact: 'provider', party: 'tenant', host: 'localhost' },
-        ]
+    ...(hsms ? [{ fact: 'root', party: 'tenant', host: 'localhost' }] : []),
+    ...(hsms === 'own' ? [{ fact: 'provider', party: 'tenant', host: 'localhost' }] : []),
+    ...(hsms === 'rented'
+      ? [company('Rack', 'host-provider'), { fact: 'provider', party: 'Rack', host: 'localhost' }]
       : []),
     ...Object.entries(laws).flatMap(([party, { declared }]) =>
       declared && named.includes(party) ? { fact: 'law', party, law: declared } : [],
@@ -155,8 +175,18 @@ async function arrange(setUp: SetUp, closing: AsyncDisposableStack) {
   if (setUp.credentials === 'taken away') await rm(started.credentialsFile);
   if (setUp.credentials === 'renamed') await rename(started.credentialsFile, join(data, 'credentials.old'));
   if (setUp.seal === 'copied to the second disk') await copyFile(join(second, 'seal'), join(data, 'seal'));
-  const disk = hasTwoDisks ? [first] : [first, second];
-  return { server, bucket, scratch: home, disk, backups, machine: [first, second] };
+  if (setUp.seal === 'quorum') await requireQuorum(data, join(second, 'seal'));
+  return { server, bucket, scratch: home, backups, machine: [first, second] };
+}
+
+/** Leaves a quorum as the only way to open the seal. */
+async function requireQuorum(data: string, seal: string): Promise<void> {
+  await callOperator(data, 'AddSealSlot', twoOfThree);
+  await sendShares(data, 'ana', 'ben');
+  await callOperator(data, 'RemoveSealSlot', { Id: 'file' });
+  await callOperator(data, 'RotateSeal', {});
+  await sealWhen(data, ({ Generation, Rotating }) => Generation === 2 && !Rotating);
+  await rm(`${seal}.generation-1`);
 }
 type World = Awaited<ReturnType<typeof arrange>>;
 
@@ -189,17 +219,22 @@ async function encrypt({ key, backup }: SetUp, { server }: World, closing: Async
 }
 
 /** Returns what each party really has, without a look at the report. */
-function partiesOf({ laws, machine, isSelfHosted, backup }: SetUp, world: World): ReadonlyMap<string, Loot> {
+function partiesOf(setUp: SetUp, world: World): ReadonlyMap<string, Loot> {
+  const { laws, machine, tenantsMachine, isSelfHosted, backup, key } = setUp;
   const inside = { folders: world.machine, hasSocket: true };
   const suppliers = [
     ...(isSelfHosted ? [] : [{ loot: inside, ...laws.operator }]),
     ...(machine === 'own' ? [] : [{ loot: inside, ...laws.Acme }]),
+    ...(key.startsWith('own') && tenantsMachine !== 'own'
+      ? [{ loot: { folders: [], hasHsmMachine: true }, ...laws.Rack }]
+      : []),
     ...(backup === 'bucket' ? [{ loot: { folders: [], hasBucket: true }, ...laws.Vault }] : []),
   ];
   const together = (all: readonly { readonly loot: Loot }[]): Loot => ({
     folders: [...new Set(all.flatMap(({ loot }) => loot.folders))],
     hasSocket: all.some(({ loot }) => loot.hasSocket),
     hasBucket: all.some(({ loot }) => loot.hasBucket),
+    hasHsmMachine: all.some(({ loot }) => loot.hasHsmMachine),
   });
   return new Map<string, Loot>([
     ...(suppliers.length > 0 ? [['the provider', together(suppliers)] as const] : []),
@@ -211,8 +246,8 @@ function partiesOf({ laws, machine, isSelfHosted, backup }: SetUp, world: World)
         ] as const,
     ),
     ['intruder', inside],
-    ['thief', { folders: [...world.disk, ...world.backups], hasBucket: true }],
-    ['thief-of-disk', { folders: world.disk }],
+    ['thief', { folders: world.machine, hasBucket: true }],
+    ['thief-of-disk', { folders: world.machine }],
     ['thief-of-backup', { folders: world.backups, hasBucket: true }],
     ...(backup === 'bucket' ? [['Vault', { folders: [], hasBucket: true }] as const] : []),
   ]);
@@ -221,7 +256,7 @@ function partiesOf({ laws, machine, isSelfHosted, backup }: SetUp, world: World)
 const counts = { reads: 0, failures: 0, foreseen: 0 };
 const ways = new Set<string>();
 
-for (let round = 0; round < rounds(5); round++) {
+for (let round = 0; round < rounds(fixed.length + 1); round++) {
   const setUp = { ...draw(), ...fixed[round] };
   test(`set-up ${round}: no party reads after a "No" or an "Only through"`, async () => {
     await using closing = new AsyncDisposableStack();
@@ -237,7 +272,12 @@ for (let round = 0; round < rounds(5); round++) {
       const found = await attacker.read(loot);
       const failure = `${Who} got "${Level}", but read it with ${found.join(', ')}: ${JSON.stringify(setUp)}`;
       assert.ok(found.length === 0 || !isSafe(Level), failure);
-      counts[found.length > 0 ? 'reads' : 'failures']++;
+      // The key is in the memory of that machine.
+      assert.ok(
+        !loot.hasHsmMachine || Level === 'for-ever',
+        `${Who} got "${Level}": ${JSON.stringify(setUp)}`,
+      );
+      counts[found.length > 0 || loot.hasHsmMachine ? 'reads' : 'failures']++;
       if (isSafe(Level)) counts.foreseen++;
       for (const way of found) ways.add(way);
     }

@@ -60,11 +60,9 @@ export async function findRelated(
   // A read that began just before a write may have seen it, and the clocks of nodes differ.
   const since = Math.max(0, first - (sources.isNode ? NODES_SKEW_MS : SKEW_MS));
   const traced = sourcePlaces(sources, earlierBuckets);
+  const ownNames = new Set([...ownKeys, ...interchangeable].map(({ name }) => name));
   const places: readonly RelatedPlace[] = [
-    ...keys.flatMap((key) => {
-      const isOwn = [...ownKeys, ...interchangeable].some(({ name }) => name === key.name);
-      return keyPlaces(key, since, isOwn ? 'own' : 'twin');
-    }),
+    ...keys.flatMap((key) => keyPlaces(key, since, ownNames.has(key.name) ? 'own' : 'twin')),
     ...bucketKeys.map(({ bucket: { id, value } }) =>
       ownPlace('bucket', bucketArn(id), Math.max(value.created, since)),
     ),

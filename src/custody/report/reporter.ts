@@ -263,7 +263,11 @@ export class Reporter {
       actor: actorId,
       question: own.by,
       cell: cell.text,
-      answer: [`${answer}: ${how}.`, ...caveatsOf(level, found, collected, collector)].join(' '),
+      answer: [
+        `${answer}: ${how}.`,
+        ...caveatsOf(level, found, collected, collector),
+        ...(isSafe(level) ? unsavedSecretsNotes(collected) : []),
+      ].join(' '),
       inFull: cell.inFull,
       paths: paths('now'),
       ...(cell.fromNextStart && { fromNextStart: paths('nextStart') }),
