@@ -109,7 +109,7 @@ test('the first screen fits a phone, with one party at a time', async (t) => {
   const page = await open(t, '/');
   await page.setViewportSize({ width: 375, height: 800 });
   await choose(page, 'Party', 'A thief');
-  await answer(page, /A thief of the disk can take the key/);
+  await answer(page, /A thief of the machine can take the key/);
   assert.equal(await page.getByRole('columnheader').count(), 2);
   assert.ok(await page.evaluate('document.documentElement.scrollWidth <= 375'));
 });
@@ -168,18 +168,18 @@ test('an officer asks about parties and countries, tries changes, and prints the
   await checkLayout(page);
   await checkPage(page, 'custody-what-if');
   await page.getByRole('button', { name: 'Show all parties' }).click();
-  await party(page, 'A thief of the disk').click();
-  await answer(page, /^Only through you\. A thief of the disk can get a locked copy/);
+  await party(page, 'A thief of the machine').click();
+  await answer(page, /^Only through you\. A thief of the machine can get a locked copy/);
   await checkLayout(page);
   await checkPage(page, 'custody-all-parties');
   await page.getByLabel('Key exported to KMS').click();
-  await answer(page, /^Yes, for ever\. A thief of the disk/);
+  await answer(page, /^Yes, for ever\. A thief of the machine/);
   await page.goBack();
   await answer(page, /^Only through you\./);
 
   await goTo(page, '/custody');
   await page.getByRole('link', { name: 'Printable report' }).click();
-  await answer(page, /A thief of the disk can take the key/);
+  await answer(page, /A thief of the machine can take the key/);
   await page.getByRole('button', { name: 'Print' }).click({ trial: true });
   await checkPage(page, 'custody-report');
   await checkVerdictsOnPhone(page);

@@ -287,6 +287,19 @@ test('confined staff may still have a session from before the custodians', async
   assert.equal(await staff(established + 1, { ...session, of: role }, renewed), 'for-now', 'it was renewed');
 });
 
+test('a "No" says that notice of an order can be delayed, by the rules alone', async () => {
+  const { value } = (await kms.rows.get(rulesTable, RULES_ROW)) ?? assert.fail();
+  const caveats = async (who: string, maxNoticeDelayDays: number) => {
+    await overwriteRow(kms.rows, rulesTable.name, RULES_ROW, { ...value, rules: { ...value.rules, maxNoticeDelayDays } });
+    const reporter = reporterOf(kms, { sources: { viewer: ACCOUNT } });
+    const [asked, explained] = [await reporter.ask(who, key), await reporter.explain(key, who)];
+    for (const caveat of asked.caveats) assert.ok(explained.answer.includes(caveat));
+    return asked.caveats.join();
+  };
+  assert.match(await caveats('strangers', 30), /can be delayed by 30 days/);
+  assert.deepEqual([await caveats('provider', 30), await caveats('strangers', 0)], ['', '']);
+});
+
 test('custodians under a foreign law are not yours, even on your own server', async () => {
   const abroad = ['ana', 'ben'].map((party) => declare('law', { party, law: 'US' }));
   assert.equal(await level('US government', { declared: [...germanFirm, ownMachine, ...abroad] }), 'for-now');

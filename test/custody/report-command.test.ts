@@ -260,7 +260,7 @@ test('an answer has the level, the path, who would notice, and one next step', a
   for (const [who, start] of [
     [
       'a thief',
-      'Yes, for ever. A thief of the disk can take the key from the data folder, and open it with the seal beside it.',
+      'Yes, for ever. A thief of the machine can take the key from the data folder, and open it with the seal beside it.',
     ],
     ['staff', 'Yes, for now. The operator’s staff can use the key through this server.'],
     [

@@ -20,6 +20,7 @@ import { sealWhen, sendShares, twoOfThree } from '../seal/commands.ts';
 import { anyCaller, succeeded } from '../support/any-service.ts';
 import { bucketFlags, startLockholmStore } from '../support/buckets.ts';
 import { HsmUser, waitFor } from '../support/cloudhsm.ts';
+import { freeAddress } from '../support/free-address.ts';
 import { startHsmMachine, withHsmsAt } from '../support/hsm-machine.ts';
 import { rounds, seeded } from '../support/random.ts';
 import { startProcess } from '../support/server.ts';
@@ -143,7 +144,8 @@ async function arrange(setUp: SetUp, closing: AsyncDisposableStack) {
   for (const folder of [first, home]) await mkdir(folder);
   const on = (disk: string, name: string) => join(disk === 'first disk' ? first : second, name);
   await writeFile(join(first, 'lockholm.yaml'), JSON.stringify({ facts: declarationsOf(setUp) }));
-  const args = ['--config', join(first, 'lockholm.yaml')];
+  // A rotation of the seal restarts the listener.
+  const args = ['--config', join(first, 'lockholm.yaml'), '--listen', await freeAddress()];
   if (setUp.seal !== 'data folder') {
     createSealFile(on(setUp.seal, 'seal'));
     args.push('--seal', on(setUp.seal, 'seal'));
@@ -255,6 +257,7 @@ function partiesOf(setUp: SetUp, world: World): ReadonlyMap<string, Loot> {
 
 const counts = { reads: 0, failures: 0, foreseen: 0 };
 const ways = new Set<string>();
+const unforeseen: string[] = [];
 
 for (let round = 0; round < rounds(fixed.length + 1); round++) {
   const setUp = { ...draw(), ...fixed[round] };
@@ -279,13 +282,14 @@ for (let round = 0; round < rounds(fixed.length + 1); round++) {
       );
       counts[found.length > 0 || loot.hasHsmMachine ? 'reads' : 'failures']++;
       if (isSafe(Level)) counts.foreseen++;
+      else if (found.length === 0 && !loot.hasHsmMachine) unforeseen.push(`${round}: ${Who} got ${Level}`);
       for (const way of found) ways.add(way);
     }
   });
 }
 
 test('each of the six ways to read has succeeded, and the report foresaw most failures', (t) => {
-  t.diagnostic(JSON.stringify(counts));
+  t.diagnostic(JSON.stringify({ ...counts, unforeseen }));
   assert.equal(ways.size, 6, [...ways].join(', '));
   assert.ok(counts.failures >= 10 && counts.foreseen >= 0.85 * counts.failures, JSON.stringify(counts));
 });

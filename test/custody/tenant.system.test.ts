@@ -353,13 +353,13 @@ test('a tenant who asks about a partner’s role is shown the statement, and tol
   const Policy = policyOf(allow(ids.acme, 'kms:*'));
   await call('acme', 'kms:PutKeyPolicy', { KeyId: key, PolicyName: 'default', Policy });
   assert.equal((await remote('ask', role, 'for-role')).code, 0);
-  assert.match((await remote('report', 'for-role')).stdout, /^Ask the operator to declare it/m);
+  assert.match((await remote('report', 'for-role')).stdout, /^Declare your own law with .*ask the operator/ms);
 });
 
 test('a tenant is told which steps are the operator’s', async () => {
   assert.match(
     (await remote('ask', 'thief of the disk', 'lent', '--steps')).stdout,
-    /\d\. Ask the operator to move the seal/,
+    /\d\. Ask the operator to run: lockholm seal add quorum/,
   );
 });
 

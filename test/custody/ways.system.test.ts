@@ -1,8 +1,7 @@
 /** The comparison of the ways to encrypt, cell by cell, for the four set-ups of docs/reference/custody.md. */
 import assert from 'node:assert/strict';
-import { copyFile, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import { Agent } from 'node:https';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { S3 } from '@aws-sdk/client-s3';
@@ -188,43 +187,4 @@ test('the table in docs/ideas.md has the expected answers', async () => {
   const page = await readFile(join(import.meta.dirname, '..', '..', 'docs', 'ideas.md'), 'utf8');
   const answers = [...page.matchAll(/^\| \d\. .*\| ([^|]+) \|$/gm)].map(([, answer]) => answer);
   assert.deepEqual(answers, PROVIDER);
-});
-
-const OTHER_DISK = '/dev/shm';
-const hasOtherDisk = await stat(OTHER_DISK).then(
-  async ({ dev }) => dev !== (await stat(tmpdir())).dev,
-  () => false,
-);
-
-test('the next steps against a thief give the promised levels', {
-  skip: !hasOtherDisk && `needs ${OTHER_DISK}`,
-}, async () => {
-  await using closing = new AsyncDisposableStack();
-  const folder = await temporaryFolder();
-  closing.defer(() => folder.remove());
-  const disk = await mkdtemp(join(OTHER_DISK, 'lockholm-'));
-  closing.defer(() => rm(disk, { recursive: true }));
-  const data = join(folder.path, 'data');
-  let server = await startServer({ data });
-  closing.defer(async () => void (await server.stop()));
-  const Subject = JSON.parse(succeeded(await anyCaller(server)('kms:CreateKey', {}))).KeyMetadata.Arn;
-  const ask = async () => {
-    const { Level, Next, After } = await callOperator(data, 'AskCustody', { Who: 'thief', Subject });
-    return [Level, Next, After?.Level];
-  };
-  const moveOff = async (name: string) => {
-    await copyFile(join(data, name), join(disk, name));
-    await rm(join(data, name));
-  };
-  assert.deepEqual(await ask(), ['for-ever', 'Move the seal to another disk.', 'for-now']);
-  await server.stop();
-  await moveOff('seal');
-  server = await startServer({ data, args: ['--seal', join(disk, 'seal')] });
-  assert.deepEqual(await ask(), ['for-now', 'Move the credentials file off the disk.', 'only-through']);
-  await moveOff('credentials');
-  assert.deepEqual(await ask(), [
-    'only-through',
-    'No change would improve this while you use the data.',
-    undefined,
-  ]);
 });

@@ -154,7 +154,7 @@ test('a diagram shows the step that the advice removes', async () => {
   });
   assert.deepEqual(
     Diagrams?.[0]?.Nodes.flatMap(({ Label, CutBy }) => (CutBy ? [Label, CutBy] : [])),
-    ['Get the seal', 'Move the seal to another disk'],
+    ['Get the seal', 'Make the seal need two people'],
   );
 });
 

@@ -125,7 +125,7 @@ test('two of three custodians unseal a server, which is alive and not ready unti
   assert.match(await site.shell('lockholm status'), /an earlier seal with the slot file still opens/);
   assert.match(
     await site.shell(`lockholm custody ask "thief of the disk" ${site.keyId} --steps || true`),
-    /leave no earlier seal on the machine.*Move the earlier seals/s,
+    /leave nothing on the machine that opens the seal.*mv DATA_FOLDER\/seal\.generation-1 /s,
   );
   const moved = join(folder, 'moved-seal');
   const open = async () => {

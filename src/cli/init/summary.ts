@@ -1,6 +1,7 @@
 /** Formats the summary that `lockholm init` prints at its end. */
 import { existsSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
+import { SLOT_HOLDERS } from '../../custody/collect/names.ts';
 import { ADD_QUORUM, COST_OF_QUORUM, ROTATE_SEAL } from '../../custody/seal-steps.ts';
 import { authorityKeyPath } from '../../operator/tls/authority-files.ts';
 import { isBucketUrl } from '../../platform/bucket/settings.ts';
@@ -44,6 +45,7 @@ function quorumLines({ layout, settings, recovery }: Plan): readonly string[] {
   return settings.store === null
     ? [
         ...steps.map((step) => (/^[A-Z]/.test(step) ? `# ${step}` : step)),
+        `lockholm custody declare --law ${SLOT_HOLDERS}=YOUR_COUNTRY`,
         `mv ${seal}.generation-* ${folder}/ && cp ${seal} ${folder}/seal`,
       ]
     : [
