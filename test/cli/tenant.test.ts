@@ -112,14 +112,17 @@ test('a Deny stops a user, and a federated session is always refused', async () 
   const policy = (Effect: string) =>
     JSON.stringify({
       Version: '2012-10-17',
-      Statement: [{ Effect, Action: 'lockholm:AddHsmMachine', Resource: '*' }],
+      Statement: [{ Effect, Action: 'lockholm:*HsmMachine', Resource: '*' }],
     });
   const user = shop.administrator ?? assert.fail();
   const sts = new STS({ endpoint, region, credentials: { ...user } });
   const { Credentials } = await sts.getFederationToken({ Name: 'guest', Policy: policy('Allow') });
   const { AccessKeyId = '', SecretAccessKey = '', SessionToken = '' } = Credentials ?? {};
+  const guest = { accessKeyId: AccessKeyId, secretAccessKey: SecretAccessKey, sessionToken: SessionToken };
+  await assert.rejects(add(guest), /Only a user of the account/);
+  const declaration = { MachineId: `machine_${'0'.repeat(24)}`, Provider: 'nobody' };
   await assert.rejects(
-    add({ accessKeyId: AccessKeyId, secretAccessKey: SecretAccessKey, sessionToken: SessionToken }),
+    clientOf(guest).call(model, 'DeclareHsmMachine', declaration),
     /Only a user of the account/,
   );
   await clientOf(shop.root).iam('PutUserPolicy', {
@@ -142,6 +145,25 @@ test('a machine belongs to one account, and its failure reveals nothing about th
   const profile = `--profile=lockholm-${shop.account}`;
   await lockholm(['hsm', 'machine', 'remove', added.MachineId, profile], { env });
   assert.deepEqual(await list(shop.root), []);
+});
+
+test('only its account declares whose a machine is, and the answer does not follow it to another address', async () => {
+  const HostId = randomUUID();
+  const { MachineId } = await add(shop.root, { HostId });
+  const declare = (as: AwsCredentials, Provider: string, Laws: readonly string[] = []) =>
+    clientOf(as).call(model, 'DeclareHsmMachine', { MachineId, Provider, Laws });
+  const provider = async () => (await list(shop.root))[0]?.Provider;
+  await assert.rejects(declare(bank.root, 'nobody'), /NotFoundException/);
+  await assert.rejects(declare(shop.root, 'Rack', ['Germny']), /did you mean/);
+  assert.equal(await provider(), undefined);
+  const profile = `--profile=lockholm-${shop.account}`;
+  const { stdout, stderr } = await lockholm(['custody', 'declare', '--provider', 'nobody', profile], { env });
+  assert.match(stdout, /127\.0\.0\.1 is your own/, stderr);
+  await add(shop.root, { HostId });
+  assert.equal(await provider(), 'nobody');
+  await add(shop.root, { HostId, Address: '192.0.2.7' });
+  assert.equal(await provider(), undefined);
+  await clientOf(shop.root).call(model, 'RemoveHsmMachine', { MachineId });
 });
 
 test('concurrent calls do not exceed the limit of machines', async () => {

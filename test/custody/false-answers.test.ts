@@ -290,7 +290,10 @@ test('confined staff may still have a session from before the custodians', async
 test('a "No" says that notice of an order can be delayed, by the rules alone', async () => {
   const { value } = (await kms.rows.get(rulesTable, RULES_ROW)) ?? assert.fail();
   const caveats = async (who: string, maxNoticeDelayDays: number) => {
-    await overwriteRow(kms.rows, rulesTable.name, RULES_ROW, { ...value, rules: { ...value.rules, maxNoticeDelayDays } });
+    await overwriteRow(kms.rows, rulesTable.name, RULES_ROW, {
+      ...value,
+      rules: { ...value.rules, maxNoticeDelayDays },
+    });
     const reporter = reporterOf(kms, { sources: { viewer: ACCOUNT } });
     const [asked, explained] = [await reporter.ask(who, key), await reporter.explain(key, who)];
     for (const caveat of asked.caveats) assert.ok(explained.answer.includes(caveat));

@@ -47,7 +47,10 @@ test('the steps against a thief give the promised levels, and let no government 
   const server = await startProcess({ data, args });
   closing.defer(async () => void (await server.stop()));
   const Subject = JSON.parse(succeeded(await anyCaller(server)('kms:CreateKey', {}))).KeyMetadata.Arn;
-  assert.match(await shell('lockholm custody declare --self-hosted yes --law DE --provider nobody'), /in force/);
+  assert.match(
+    await shell('lockholm custody declare --self-hosted yes --law DE --provider nobody'),
+    /in force/,
+  );
   const ask = (Who: string) => callOperator(data, 'AskCustody', { Who, Subject });
   const seen = [];
   let answer = await ask('thief');
@@ -80,7 +83,9 @@ test('init declares like the command, and offers a seal that needs people', asyn
   const ask = (Who: string) => callOperator(data, 'AskCustody', { Who, Subject: 'way:customer-key' });
   assert.deepEqual([(await ask('thief')).Level, (await ask('US government')).Level], ['for-ever', 'no']);
   assert.doesNotMatch((await ask('German government')).Next, /not declared/);
-  const commands = printed.split('\n').filter((line) => /^ {2}(?:lockholm (?:seal|backup|custody) |mv )/.test(line));
+  const commands = printed
+    .split('\n')
+    .filter((line) => /^ {2}(?:lockholm (?:seal|backup|custody) |mv )/.test(line));
   await shell(`export LOCKHOLM_CONFIG=${config}`, ...commands);
   assert.ok(existsSync(join(home, 'safe/seal.generation-1')));
   assert.match((await ask('thief')).Steps.join(), /Take the recovery folder out of the machine/);

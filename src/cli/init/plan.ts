@@ -15,7 +15,7 @@ import { DeclaredNames } from '../custody/declared-names.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { asUsageError } from '../settings-file.ts';
 import { type Layout, layoutFor } from './layout.ts';
-import { type Answers, passedSettings, peopleIn } from './questions.ts';
+import { type Answers, passedSettings, peopleIn, SEAL_NEEDS } from './questions.ts';
 
 /** A server on this machine. */
 export interface Site {
@@ -29,8 +29,7 @@ export interface Plan extends Site {
   readonly backup: string;
   readonly recovery: string;
   readonly rules: Rules | undefined;
-  /** `nothing`, `people` or `machine`. */
-  readonly sealNeeds: string | undefined;
+  readonly sealNeeds: (typeof SEAL_NEEDS)[number];
 }
 
 /** Throws Failure if the answers contradict each other. */
@@ -67,7 +66,7 @@ export function planServer(answers: Answers): Plan {
     settingsText: file.text,
     backup: assertDefined(settings.backup ?? undefined, 'backup'),
     recovery: assertDefined(settings.recoveryFolder ?? undefined, 'recovery folder'),
-    sealNeeds: answers['seal-needs'],
+    sealNeeds: SEAL_NEEDS.find((each) => each === answers['seal-needs']) ?? 'nothing',
     rules: answers.custodians === undefined ? undefined : rulesOf(answers),
   };
 }

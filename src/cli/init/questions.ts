@@ -82,6 +82,9 @@ export const passedSettings = settingRows.filter(({ key, takes }) => takes && ke
 const setting = (key: string, changes: Partial<Question>): readonly Question[] =>
   passedSettings.filter((row) => row.key === key).map((row) => ({ ...questionFor(row), ...changes }));
 
+/** What a start of the server can wait for. */
+export const SEAL_NEEDS = ['nothing', 'people', 'machine'] as const;
+
 const never = () => false;
 const none = () => '';
 const places = ({ folder }: Answers) => defaultPlaces(layoutFor(folder));
@@ -141,7 +144,7 @@ export const questions: readonly Question[] = [
     text:
       'what the seal needs at every reboot, while the server waits: nothing (a thief of the machine can then read ' +
       'all data), people (two of three), or machine (another one)',
-    parse: oneOf(['nothing', 'people', 'machine']),
+    parse: oneOf(SEAL_NEEDS),
     fallback: () => 'nothing',
   },
   ...setting('seal-command', {

@@ -12,9 +12,14 @@ import { print, printTable, quoteForShell } from '../output.ts';
 import { findSettingsFile } from '../settings-file.ts';
 import { findInstalledFile, type Layout } from './layout.ts';
 import type { Plan } from './plan.ts';
+import { recoveryFiles } from './recovery-folder.ts';
 
 /** Warns of places that are on one disk, but should be apart. */
-export function showSharedDisks({ settings, backup, recovery }: Plan): void {
+export function showSharedDisks({
+  settings,
+  backup,
+  recovery,
+}: Pick<Plan, 'settings' | 'backup' | 'recovery'>): void {
   const { seal, data, store } = settings;
   const shared = [
     findDataBeside(seal, settings) !== undefined && '--seal',
@@ -53,35 +58,37 @@ function quorumLines({ layout, settings, recovery }: Plan): readonly string[] {
       ];
 }
 
+const SEAL_COSTS: Readonly<Record<Plan['sealNeeds'], string>> = {
+  nothing:
+    'The seal opens by itself, so a thief of the whole machine can read all data. A seal that needs people or another\n' +
+    'machine stops that, but the server then waits for them after every reboot: docs/operate/seals.md',
+  people: COST_OF_QUORUM,
+  machine:
+    'After every reboot, the server serves nothing until the other machine answers. That machine must refuse a stolen\n' +
+    'one. If it is lost, so is the data, unless you add a quorum: docs/operate/seals.md#a-quorum',
+};
+
 /** Says what a thief of the machine gets, or what stopping one costs. */
-export function showCostOfSeal({ sealNeeds }: Plan): void {
-  const costs: Readonly<Record<string, string>> = {
-    people: COST_OF_QUORUM,
-    machine:
-      'After every reboot, the server serves nothing until the other machine answers. That machine must refuse a stolen one.\n' +
-      'If it is lost, so is the data, unless you add a quorum: docs/operate/seals.md#a-quorum',
-  };
-  print(
-    `\n${
-      costs[sealNeeds ?? ''] ??
-      'The seal opens by itself, so a thief of the whole machine can read all data. A seal that needs people or another\n' +
-        'machine stops that, but the server then waits for them after every reboot: docs/operate/seals.md'
-    }`,
-  );
+export const showCostOfSeal = ({ sealNeeds }: Plan): void => print(`\n${SEAL_COSTS[sealNeeds]}`);
+
+/** Returns the line that makes commands find this server, unless they do already. */
+export function selectCommands(layout: Layout): readonly string[] {
+  const found = findSettingsFile(undefined) ?? findInstalledFile();
+  const isFound =
+    found !== undefined && existsSync(found) && realpathSync(found) === realpathSync(layout.settings);
+  return isFound
+    ? []
+    : [`export LOCKHOLM_CONFIG=${quoteForShell(layout.settings)}  # commands would find another server`];
 }
 
 /** Lists the commands that complete the server. */
 export function showNextSteps(plan: Plan): void {
   const { layout, rules, recovery, settings } = plan;
   const request = quoteForShell(layout.request);
-  const found = findSettingsFile(undefined) ?? findInstalledFile();
-  const isFound =
-    found !== undefined && existsSync(found) && realpathSync(found) === realpathSync(layout.settings);
   const identities = plan.sealNeeds === 'people' ? ' --share KEY_FILE_1 --share KEY_FILE_2' : '';
   const signers = rules?.people.map(({ name }) => name).join(', ');
   const lines = [
-    !isFound &&
-      `export LOCKHOLM_CONFIG=${quoteForShell(layout.settings)}  # commands would find another server`,
+    ...selectCommands(layout),
     startCommand(layout),
     ...(plan.sealNeeds === 'people' ? quorumLines(plan) : []),
     signers &&
@@ -108,10 +115,15 @@ export function showSecrets({ settings, recovery, rules }: Plan): void {
     ['seal', settings.seal, server],
     ['copy of the seal', join(recovery, 'seal'), 'a security officer, in a safe: no backup has it'],
     ['root access key', join(recovery, 'credentials'), 'the owner of the first account, off this machine'],
+    [
+      'copies of the files below',
+      recoveryFiles(settings).length > 0 && recovery,
+      'with the copy of the seal',
+    ],
     ['key for TLS', settings.tlsKey ?? authorityKeyPath(settings.data), server],
     ['database password', settings.storePasswordFile, server],
     ['key of the objects’ bucket', settings.objectsCredentials, server],
-    ['key of the backup’s bucket', settings.backupCredentials, `${server}, and the safe: a restore needs it`],
+    ['key of the backup’s bucket', settings.backupCredentials, server],
     ['private SSH keys', rules && 'not known to the server', 'each custodian alone'],
   ] as const;
   print('');
