@@ -21,7 +21,7 @@ import { lockholm } from '../support/command-line.ts';
 import { reservePorts } from '../support/free-address.ts';
 import { startServer } from '../support/server.ts';
 
-const server = await startServer({ args: ['--hsm-allow-list', '0.0.0.0/0,::/0,127.0.0.1'] });
+const server = await startServer({ args: ['--hsm-allow-list', '0.0.0.0/0,::/0,127.0.0.1,127.0.0.3'] });
 const folder = await temporaryFolder();
 after(() => Promise.all([server.stop(), folder.remove()]));
 
@@ -112,7 +112,9 @@ test('a Deny stops a user, and a federated session is always refused', async () 
   const policy = (Effect: string) =>
     JSON.stringify({
       Version: '2012-10-17',
-      Statement: [{ Effect, Action: 'lockholm:*HsmMachine', Resource: '*' }],
+      Statement: [
+        { Effect, Action: Effect === 'Allow' ? 'lockholm:*' : 'lockholm:AddHsmMachine', Resource: '*' },
+      ],
     });
   const user = shop.administrator ?? assert.fail();
   const sts = new STS({ endpoint, region, credentials: { ...user } });
@@ -161,7 +163,7 @@ test('only its account declares whose a machine is, and the answer does not foll
   assert.match(stdout, /127\.0\.0\.1 is your own/, stderr);
   await add(shop.root, { HostId });
   assert.equal(await provider(), 'nobody');
-  await add(shop.root, { HostId, Address: '192.0.2.7' });
+  await add(shop.root, { HostId, Address: '127.0.0.3' });
   assert.equal(await provider(), undefined);
   await clientOf(shop.root).call(model, 'RemoveHsmMachine', { MachineId });
 });

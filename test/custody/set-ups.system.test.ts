@@ -12,6 +12,7 @@ import { KMSClient } from '@aws-sdk/client-kms';
 import { initBucketRepository } from '../../src/backup/repository/bucket.ts';
 import { initRepository } from '../../src/backup/repository/folder.ts';
 import { callOperator } from '../../src/cli/operator-client.ts';
+import { parseLaw } from '../../src/core/laws.ts';
 import { isSafe } from '../../src/core/levels.ts';
 import { createSealFile } from '../../src/engine/seal/file.ts';
 import { BucketClient } from '../../src/platform/bucket/client.ts';
@@ -87,7 +88,8 @@ const fixed: readonly Partial<SetUp>[] = [
     isSelfHosted: false,
   },
   {
-    seal: 'first disk',
+    seal: 'second disk',
+    credentials: 'taken away',
     backup: 'bucket',
     bucketCredentials: 'first disk',
     key: 'KMS',
@@ -95,7 +97,6 @@ const fixed: readonly Partial<SetUp>[] = [
   },
   { seal: 'second disk', credentials: 'renamed', key: 'HSMs here', machine: 'rented' },
   { credentials: 'data folder', key: 'own HSMs, disconnected', tenantsMachine: 'own' },
-  { seal: 'second disk', credentials: 'taken away', backup: 'second disk', key: 'KMS' },
   { seal: 'quorum', credentials: 'taken away', backup: 'none', key: 'KMS' },
   {
     key: 'own HSMs',
@@ -255,11 +256,24 @@ function partiesOf(setUp: SetUp, world: World): ReadonlyMap<string, Loot> {
   ]);
 }
 
-const counts = { reads: 0, failures: 0, foreseen: 0 };
+/** Whether the law of a supplier is not declared. Every government must then get a "Yes", whatever it really has. */
+function hasOpenLaw({ laws, machine, tenantsMachine, isSelfHosted, backup, key }: SetUp): boolean {
+  const isOpen = ({ declared }: ReturnType<typeof drawLaw>) => parseLaw(declared ?? '') === undefined;
+  const isOpenMachine = (whose: SetUp['machine'], company: ReturnType<typeof drawLaw>) =>
+    whose === 'rented, undeclared' || (whose === 'rented' && isOpen(company));
+  return (
+    (!isSelfHosted && isOpen(laws.operator)) ||
+    isOpenMachine(machine, laws.Acme) ||
+    (key.startsWith('own') && isOpenMachine(tenantsMachine, laws.Rack)) ||
+    (backup === 'bucket' && isOpen(laws.Vault))
+  );
+}
+
+const counts = { reads: 0, foreseen: 0 };
 const ways = new Set<string>();
 const unforeseen: string[] = [];
 
-for (let round = 0; round < rounds(fixed.length + 1); round++) {
+for (let round = 0; round < rounds(fixed.length); round++) {
   const setUp = { ...draw(), ...fixed[round] };
   test(`set-up ${round}: no party reads after a "No" or an "Only through"`, async () => {
     await using closing = new AsyncDisposableStack();
@@ -280,9 +294,10 @@ for (let round = 0; round < rounds(fixed.length + 1); round++) {
         !loot.hasHsmMachine || Level === 'for-ever',
         `${Who} got "${Level}": ${JSON.stringify(setUp)}`,
       );
-      counts[found.length > 0 || loot.hasHsmMachine ? 'reads' : 'failures']++;
-      if (isSafe(Level)) counts.foreseen++;
-      else if (found.length === 0 && !loot.hasHsmMachine) unforeseen.push(`${round}: ${Who} got ${Level}`);
+      if (found.length > 0 || loot.hasHsmMachine) counts.reads++;
+      else if (isSafe(Level)) counts.foreseen++;
+      else if (!(Who.endsWith('government') && hasOpenLaw(setUp)))
+        unforeseen.push(`${round}: ${Who} got ${Level}`);
       for (const way of found) ways.add(way);
     }
   });
@@ -291,5 +306,6 @@ for (let round = 0; round < rounds(fixed.length + 1); round++) {
 test('each of the six ways to read has succeeded, and the report foresaw most failures', (t) => {
   t.diagnostic(JSON.stringify({ ...counts, unforeseen }));
   assert.equal(ways.size, 6, [...ways].join(', '));
-  assert.ok(counts.failures >= 10 && counts.foreseen >= 0.85 * counts.failures, JSON.stringify(counts));
+  const failures = counts.foreseen + unforeseen.length;
+  assert.ok(failures >= 10 && counts.foreseen >= 0.85 * failures, unforeseen.join('\n'));
 });
