@@ -83,10 +83,14 @@ const commands = new Map<string, Register>([
       const { registerHsmHost } = await import('./cli/hsm-host.ts');
       registerHsmHost(program, {
         flags,
-        async start(given) {
+        async inspect(given) {
+          const { inspectHostFolder } = await import('./server/serve-hsms.ts');
+          return inspectHostFolder(readSettings(given).data);
+        },
+        async start(given, backupTarget) {
           const { serveHsms } = await import('./server/serve-hsms.ts');
           // A lockholm.yaml in this folder is a server's, so the host reads only a file that is named.
-          return serveHsms(readSettings(given));
+          return serveHsms(readSettings(given), backupTarget);
         },
       });
     },

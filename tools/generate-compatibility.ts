@@ -281,8 +281,8 @@ ${lines.join('\n')}
 - A cluster's tag \`lockholm:secrets-on\` [informs the custody report](../use/custom-key-store.md#where-the-secrets-are), and cannot be removed.
 - A second HSM can be created only once the cluster is ACTIVE. In attended mode it stays CREATE_IN_PROGRESS until an
   administrator approves it. An HSM restored from a backup stays in that state until it is unlocked.
-- If the last HSM of an active cluster is locked or halted, it cannot be backed up. It is then deleted only if the
-  cluster has the tag \`discard-hsm\` with the HSM's id.
+- If the last HSM of an active cluster is locked or halted, it cannot be backed up. \`DeleteHsm\` then refuses it, and so it does one
+  whose machine is lost. \`lockholm hsm give-up\` removes either.
 - A cluster that loses its only HSM before activation returns to UNINITIALIZED.
 - There is no Resource Access Manager, so \`Shared\` lists the backups that \`PutResourcePolicy\` shared. A policy can have only
   the actions \`cloudhsm:CreateCluster\` and \`cloudhsm:DescribeBackups\`. A backup of a cluster with a device cannot be shared.

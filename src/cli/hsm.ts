@@ -18,6 +18,7 @@ import { registerEncrypt } from './hsm/crypto/encrypt.ts';
 import { registerSignatures } from './hsm/crypto/signatures.ts';
 import { registerDeviceCheck } from './hsm/device/check.ts';
 import { registerDeviceLogin } from './hsm/device/login.ts';
+import { registerGiveUp } from './hsm/give-up.ts';
 import { registerInfo } from './hsm/info.ts';
 import { registerDelete as registerKeyDelete } from './hsm/key/delete.ts';
 import { registerExportToKms } from './hsm/key/export-to-kms.ts';
@@ -74,6 +75,7 @@ export function registerHsm(program: Command): void {
   registerRenew(certificate);
   registerBackup(hsm);
   registerMachines(hsm);
+  registerGiveUp(hsm);
   registerMode(hsm);
   registerTamperAnswer(hsm);
   const device = hsm.command('device').description('PKCS#11 devices that hold the keys of a cluster');

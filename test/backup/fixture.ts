@@ -56,7 +56,7 @@ export async function setUp(t: TestContext) {
     clock: { now: () => clock.time },
     domain: { inForce: { keys: [] } },
     authenticator: { authenticate: async () => [Buffer.alloc(33)], verify: async () => [true] },
-    clusters: { take: async () => ({ images: [], stale: [] }) },
+    clusters: { take: async () => ({ images: [], stale: [] }), takeRemote: async () => [] },
     captures: {
       list: async () => [],
       take: async () => ({ obsolete: [], failed: [] }),

@@ -118,7 +118,7 @@ export function memoryServer() {
         return { keys: [], sealGeneration: state.sealGeneration };
       },
     },
-    clusters: { take: async () => ({ images: [], stale: [] }) },
+    clusters: { take: async () => ({ images: [], stale: [] }), takeRemote: async () => [] },
     captures: {
       list: async () => [],
       take: nothingTaken,

@@ -4,7 +4,6 @@ import { dirname, join } from 'node:path';
 import { parseDocument } from 'yaml';
 import { readLastDrill } from '../../backup/drill-record.ts';
 import { DAY_MS } from '../../core/clock.ts';
-import { namesOf } from '../../custody/report/party-names.ts';
 import { isBucketUrl } from '../../platform/bucket/settings.ts';
 import { isInMemory, shareDisk } from '../../platform/files/disks.ts';
 import { openingSlots, otherSeals, type SealState } from '../../seal/state.ts';
@@ -113,19 +112,22 @@ const backup: Check = ({ settings: { backup: path, data, store }, set }) => {
   return store === null && shareDisk(path, data) && problem(`${path} is on the same disk as the data.`, mend);
 };
 
+/** These are notes, because only the owner of the HSMs can mend them. */
 const hsmBackup: Check = (checkup) => {
   if (checkup.status === undefined) return needsServer(checkup);
-  const ids = checkup.status.HsmClusters.filter(({ Elsewhere }) => Elsewhere).map(
-    ({ ClusterId }) => ClusterId,
+  const { HsmClusters, KeyStores } = checkup.status;
+  const unsent = HsmClusters.flatMap(({ ClusterId, NotSent }) => {
+    const store = KeyStores.find((each) => each.ClusterId === ClusterId);
+    const name = store
+      ? `key store ${store.CustomKeyStoreName} of ${store.AccountId} (${ClusterId})`
+      : ClusterId;
+    return NotSent === undefined ? [] : `No backup of this server has the keys of ${name}. ${NotSent}`;
+  });
+  const full = KeyStores.filter(({ RefusesNewKeys }) => RefusesNewKeys).map(
+    ({ CustomKeyStoreName, AccountId }) =>
+      `The key store ${CustomKeyStoreName} of ${AccountId} cannot take new keys, which needs two active HSMs in different zones.`,
   );
-  return (
-    ids.length > 0 &&
-    note(
-      `No backup of this server has the keys in HSMs on other machines, such as those of tenants: ${namesOf(ids)}. ` +
-        'The owners of those machines must copy their folder hsm-backups. To write a new backup there:',
-      checkup.command('hsm', 'backup'),
-    )
-  );
+  return [...unsent, ...full].map((text) => note(text, checkup.command('status')));
 };
 
 const drill: Check = async ({ settings, seals, command }) => {

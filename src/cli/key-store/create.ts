@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { type Command, Option } from 'commander';
 import { secretsLocations, secretsTagCommand } from '../../core/secrets-tag.ts';
 import * as kms from '../../core/shapes/kms.ts';
@@ -7,8 +8,9 @@ import { randomPassword } from '../../hsm/client/password.ts';
 import { ApiClient } from '../api-client.ts';
 import { commandLine, withTarget } from '../command-line.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
-import { anchorPath, type ClusterProfile, readClusterProfile } from '../hsm/cluster-profile.ts';
+import { anchorPath, type ClusterProfile, existingFile, readClusterProfile } from '../hsm/cluster-profile.ts';
 import { PIN_HELP, readPin } from '../hsm/device/login.ts';
+import { RECOVERY_KEY_FILE } from '../hsm/recovery-key.ts';
 import { readAnchor } from '../hsm/selection.ts';
 import { parsePath } from '../path-argument.ts';
 import { addTaskOptions, finishTask, showStep, withTaskLock } from '../task.ts';
@@ -98,13 +100,18 @@ async function createStore(
 
 function secretsText(profile: ClusterProfile | undefined, { region, target }: ApiClient): string {
   if (profile?.unlockCodeFile === undefined || profile.passwordFile === undefined) return '';
+  const recoveryKey = existingFile(join(dirname(profile.unlockCodeFile), RECOVERY_KEY_FILE));
+  const recovery =
+    recoveryKey === undefined
+      ? ''
+      : `\n  ${recoveryKey}\n    Opens the copy of your HSMs in the server's backup, if their machine is lost.`;
   return `
 
 Its secrets were written to:
   ${profile.unlockCodeFile}
     Opens the HSMs after every restart, and their backups. If you lose it, you lose all keys of the store.
   ${profile.passwordFile}
-    Lets admin connect the store, add HSMs and manage their users.
+    Lets admin connect the store, add HSMs and manage their users.${recovery}
 Keep two copies of that folder away from the server, for example in a password manager and in a safe. Then delete
 it here: commands ask for a secret whose file is missing. The server's backups do not contain these secrets.
 Once it is deleted, record that for the custody report:

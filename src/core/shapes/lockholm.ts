@@ -253,6 +253,14 @@ export interface DescribeCustodyResponse {
   readonly Exposures: readonly string[];
 }
 
+export interface DescribeKeyBackupRequest {
+  readonly ClusterId?: string | undefined;
+}
+
+export interface DescribeKeyBackupResponse {
+  readonly Problem?: string | undefined;
+}
+
 export interface ExplainCustodyRequest {
   readonly Subject: string;
   readonly Actor: string;
@@ -328,6 +336,27 @@ export interface GetCustodianRulesResponse {
   readonly EarlierRules?: readonly string[] | undefined;
 }
 
+export interface GetHsmImageRequest {
+  readonly ClusterId: string;
+  readonly Offset?: number | undefined;
+}
+
+export interface HsmImage {
+  readonly BackupId: string;
+  readonly Created: number;
+  readonly Target: string;
+  readonly Recipient?: string | undefined;
+  readonly Part: Uint8Array;
+  readonly NextOffset?: number | undefined;
+}
+
+export interface GetHsmImageResponse {
+  readonly KeyIds: readonly string[];
+  readonly NewerKeyIds: readonly string[];
+  readonly Image?: HsmImage | undefined;
+  readonly Problem?: string | undefined;
+}
+
 export interface GetLogProofRequest {
   readonly Size: number;
   readonly Index?: number | undefined;
@@ -362,6 +391,14 @@ export interface GetVolumeConnectionResponse {
   readonly Identity: string;
   readonly PreSharedKey: string;
 }
+
+export interface GiveUpHsmRequest {
+  readonly ClusterId: string;
+  readonly HsmId: string;
+  readonly Erase?: boolean | undefined;
+}
+
+export type GiveUpHsmMachineRequest = AddHsmMachineResponse;
 
 export interface ListCustodyFindingsRequest {
   readonly After?: string | undefined;
@@ -425,6 +462,12 @@ export interface ListEventsResponse {
 
 export type ListHsmMachinesRequest = Readonly<Record<string, never>>;
 
+export interface MachineCluster {
+  readonly Region: string;
+  readonly ClusterId: string;
+  readonly HsmIds: readonly string[];
+}
+
 export interface HsmMachine {
   readonly MachineId: string;
   readonly Address: string;
@@ -436,6 +479,8 @@ export interface HsmMachine {
   readonly Connected: boolean;
   readonly Problem?: string | undefined;
   readonly Provider?: string | undefined;
+  readonly GivenUp?: number | undefined;
+  readonly Clusters?: readonly MachineCluster[] | undefined;
 }
 
 export interface ListHsmMachinesResponse {
@@ -565,6 +610,16 @@ export interface ReportCustodyResponse {
   readonly Next?: string | undefined;
   readonly Statement?: string | undefined;
   readonly Signature?: string | undefined;
+}
+
+export interface RestoreHsmRequest {
+  readonly ClusterId: string;
+  readonly AvailabilityZone: string;
+  readonly BackupId: string;
+}
+
+export interface RestoreHsmResponse {
+  readonly HsmId: string;
 }
 
 export interface RevokeVolumeConnectionRequest {
@@ -954,6 +1009,20 @@ const describeCustodyResponse: StructureShape = {
   required: ['Subject', 'Time', 'Supposed', 'Readers', 'Warnings', 'Notes', 'Declared', 'Exposures'],
 };
 
+const hsmResourceId: Shape = { type: 'string', max: 32, pattern: '^[a-z]+-[2-7a-zA-Z]{11,16}$' };
+
+const describeKeyBackupRequest: StructureShape = {
+  type: 'structure',
+  members: { ClusterId: hsmResourceId },
+  required: [],
+};
+
+const describeKeyBackupResponse: StructureShape = {
+  type: 'structure',
+  members: { Problem: text },
+  required: [],
+};
+
 const explainCustodyRequest: StructureShape = {
   type: 'structure',
   members: { Subject: name, Actor: name, Question: question, Stopped: flag },
@@ -1040,6 +1109,35 @@ const getCustodianRulesResponse: StructureShape = {
   required: [],
 };
 
+const hsmImageOffset: Shape = { type: 'integer', min: 0 };
+
+const getHsmImageRequest: StructureShape = {
+  type: 'structure',
+  members: { ClusterId: hsmResourceId, Offset: hsmImageOffset },
+  required: ['ClusterId'],
+};
+
+const hsmImagePart: Shape = { type: 'blob' };
+
+const hsmImage: StructureShape = {
+  type: 'structure',
+  members: {
+    BackupId: hsmResourceId,
+    Created: time,
+    Target: text,
+    Recipient: text,
+    Part: hsmImagePart,
+    NextOffset: hsmImageOffset,
+  },
+  required: ['BackupId', 'Created', 'Target', 'Part'],
+};
+
+const getHsmImageResponse: StructureShape = {
+  type: 'structure',
+  members: { KeyIds: texts, NewerKeyIds: texts, Image: hsmImage, Problem: text },
+  required: ['KeyIds', 'NewerKeyIds'],
+};
+
 const getLogProofRequest: StructureShape = {
   type: 'structure',
   members: { Size: logIndex, Index: logIndex, OldSize: logIndex },
@@ -1084,6 +1182,12 @@ const getVolumeConnectionResponse: StructureShape = {
     PreSharedKey: signInSecret,
   },
   required: ['Port', 'ExportName', 'Identity', 'PreSharedKey'],
+};
+
+const giveUpHsmRequest: StructureShape = {
+  type: 'structure',
+  members: { ClusterId: hsmResourceId, HsmId: hsmResourceId, Erase: flag },
+  required: ['ClusterId', 'HsmId'],
 };
 
 const listCustodyFindingsRequest: StructureShape = {
@@ -1183,6 +1287,16 @@ const listEventsResponse: StructureShape = {
   required: ['Events', 'FollowToken'],
 };
 
+const machineHsmIds: Shape = { type: 'list', member: hsmResourceId };
+
+const machineCluster: StructureShape = {
+  type: 'structure',
+  members: { Region: text, ClusterId: hsmResourceId, HsmIds: machineHsmIds },
+  required: ['Region', 'ClusterId', 'HsmIds'],
+};
+
+const machineClusters: Shape = { type: 'list', member: machineCluster };
+
 const hsmMachine: StructureShape = {
   type: 'structure',
   members: {
@@ -1196,6 +1310,8 @@ const hsmMachine: StructureShape = {
     Connected: flag,
     Problem: text,
     Provider: hostName,
+    GivenUp: time,
+    Clusters: machineClusters,
   },
   required: ['MachineId', 'Address', 'Port', 'Zones', 'AddedBy', 'Added', 'OnServer', 'Connected'],
 };
@@ -1384,6 +1500,18 @@ const reportCustodyResponse: StructureShape = {
   required: ['Report'],
 };
 
+const restoreHsmRequest: StructureShape = {
+  type: 'structure',
+  members: { ClusterId: hsmResourceId, AvailabilityZone: machineZone, BackupId: hsmResourceId },
+  required: ['ClusterId', 'AvailabilityZone', 'BackupId'],
+};
+
+const restoreHsmResponse: StructureShape = {
+  type: 'structure',
+  members: { HsmId: hsmResourceId },
+  required: ['HsmId'],
+};
+
 const revokeVolumeConnectionRequest: StructureShape = {
   type: 'structure',
   members: { VolumeId: connectionName, Principal: ageRecipient },
@@ -1424,6 +1552,11 @@ export const operations = {
     describeCustodyRequest,
     describeCustodyResponse,
   ),
+  DescribeKeyBackup: op<DescribeKeyBackupRequest, DescribeKeyBackupResponse>(
+    'DescribeKeyBackup',
+    describeKeyBackupRequest,
+    describeKeyBackupResponse,
+  ),
   EndConsoleSession: op<GetCustodianRulesRequest, void>('EndConsoleSession', getCustodianRulesRequest, null),
   ExplainCustody: op<ExplainCustodyRequest, ExplainCustodyResponse>(
     'ExplainCustody',
@@ -1450,6 +1583,11 @@ export const operations = {
     getCustodianRulesRequest,
     getCustodianRulesResponse,
   ),
+  GetHsmImage: op<GetHsmImageRequest, GetHsmImageResponse>(
+    'GetHsmImage',
+    getHsmImageRequest,
+    getHsmImageResponse,
+  ),
   GetLogProof: op<GetLogProofRequest, GetLogProofResponse>(
     'GetLogProof',
     getLogProofRequest,
@@ -1465,6 +1603,8 @@ export const operations = {
     getVolumeConnectionRequest,
     getVolumeConnectionResponse,
   ),
+  GiveUpHsm: op<GiveUpHsmRequest, void>('GiveUpHsm', giveUpHsmRequest, null),
+  GiveUpHsmMachine: op<GiveUpHsmMachineRequest, void>('GiveUpHsmMachine', addHsmMachineResponse, null),
   ListCustodyFindings: op<ListCustodyFindingsRequest, ListCustodyFindingsResponse>(
     'ListCustodyFindings',
     listCustodyFindingsRequest,
@@ -1509,6 +1649,7 @@ export const operations = {
     reportCustodyRequest,
     reportCustodyResponse,
   ),
+  RestoreHsm: op<RestoreHsmRequest, RestoreHsmResponse>('RestoreHsm', restoreHsmRequest, restoreHsmResponse),
   RevokeVolumeConnection: op<RevokeVolumeConnectionRequest, RevokeVolumeConnectionResponse>(
     'RevokeVolumeConnection',
     revokeVolumeConnectionRequest,

@@ -97,6 +97,7 @@ export const declarations = {
   GiveUpVolumeHost: { reveals: 'server', writes: 'safeguards', action: 'restore' },
   ListAccess: { reveals: 'inventory', writes: 'nothing' },
   ListAccessKeys: { reveals: 'inventory', writes: 'nothing' },
+  GiveUpHsmHost: { reveals: 'inventory', writes: 'safeguards', action: 'restore' },
   ListAccounts: { reveals: 'inventory', writes: 'nothing' },
   ListAllOrders: { reveals: 'released', writes: 'nothing' },
   ListBackups: { reveals: 'server', writes: 'nothing' },

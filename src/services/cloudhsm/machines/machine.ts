@@ -1,10 +1,10 @@
 /** The machines that tenants have added for their HSMs: docs/internals/decisions/hsm-hosts.md#a-tenants-machine. */
 
-import { hash } from 'node:crypto';
 import { isIP, SocketAddress } from 'node:net';
 import { type AccountId, PARTITION } from '../../../core/ids.ts';
 import type { Law } from '../../../core/laws.ts';
 import type { Binding } from '../../../engine/protocol/binding.ts';
+import { TENANT_MACHINE_PREFIX } from '../../../hsm-host/tenant-machine-id.ts';
 import { addressMatcher } from '../../../platform/api/http/trusted-proxies.ts';
 import { toAccountOfId } from '../../../platform/database/charges.ts';
 import { defineTable } from '../../../platform/database/table.ts';
@@ -27,7 +27,12 @@ export interface TenantMachine {
   readonly providers?: readonly MachineProvider[];
   /** Its pre-shared key as a token, in base64. */
   readonly token: string;
+  /** When the account gave it up. The row stays, so that the machine is refused and its past counts as the account's. */
+  readonly givenUp?: number;
 }
+
+/** Followed by a machine id, this names the row of the table `setting` for a host that the operator has given up. */
+export const GIVEN_UP_HOSTS = 'hsm-host-given-up/';
 
 export interface MachineProvider {
   /** A company, or `nobody` for a machine of the account's own. */
@@ -72,18 +77,9 @@ export const tenantMachineTable = defineTable<TenantMachine>({
   charges: toAccountOfId,
 });
 
-/** No host can state an id with an underscore. */
-const ID_PREFIX = 'machine_';
-
-/**
- * Derives a machine's id from the one in its data folder. No API shows that one, so a stolen credential cannot take the
- * place of a machine, and no account can choose the id of another's.
- */
-export const tenantMachineId = (account: AccountId, hostId: string): string =>
-  ID_PREFIX + hash('sha256', `${account}/${hostId}`).slice(0, 24);
-
 /** Whether the id is that of a machine that a tenant added. */
-export const isTenantMachine = (id: string | undefined): boolean => id?.startsWith(ID_PREFIX) === true;
+export const isTenantMachine = (id: string | undefined): boolean =>
+  id?.startsWith(TENANT_MACHINE_PREFIX) === true;
 
 /** Whether the text is an IP address in its only spelling. An IPv4 address inside an IPv6 one is not. */
 export const isCanonicalAddress = (address: string): boolean =>
