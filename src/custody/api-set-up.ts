@@ -1,14 +1,14 @@
 /** Converts the set-up of set-up.ts to and from its form in the API. The operator's is that of the first account. */
 
 import { validationError } from '../core/errors.ts';
-import { FIRST_ACCOUNT } from '../core/ids.ts';
+import { type AccountId, FIRST_ACCOUNT } from '../core/ids.ts';
 import { type Law, parseLaw, unknownLaw } from '../core/laws.ts';
 import type { SetUp } from '../core/shapes/lockholm.ts';
 import type { ReporterParts } from './report/parts.ts';
 import { setUpOf, supposeSetUp } from './set-up.ts';
 
-export async function declaredSetUp(sources: ReporterParts): Promise<SetUp> {
-  const { runBy, operatorLaws, machine, yourLaws } = await setUpOf(sources, sources.viewer ?? FIRST_ACCOUNT);
+export async function declaredSetUp(sources: ReporterParts, account: AccountId): Promise<SetUp> {
+  const { runBy, operatorLaws, machine, yourLaws } = await setUpOf(sources, account);
   const host =
     typeof machine === 'string'
       ? { Machine: machine, HostLaws: [] }
@@ -31,7 +31,7 @@ export function withSetUp(sources: ReporterParts, given: SetUp): Promise<Reporte
 const MAX_LAWS = 10;
 
 function parseLaws(texts: readonly string[]): readonly Law[] {
-  if (texts.length > MAX_LAWS) throw validationError(`A party can be under at most ${MAX_LAWS} laws.`);
+  if (texts.length > MAX_LAWS) throw validationError(`A list of laws can have at most ${MAX_LAWS}.`);
   return texts.map((text) => {
     const law = parseLaw(text);
     if (law === undefined) throw validationError(unknownLaw(text));

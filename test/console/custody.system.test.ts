@@ -94,13 +94,13 @@ test('the first screen says what to choose and why, and marks a "what if"', asyn
   await page.getByRole('img', { name: /^Yes, for now: Example Cloud/ }).waitFor();
   await checkPage(page, 'home-path');
 
-  await choose(page, 'Whose machine', 'our own machine');
-  await page.getByText('What if: nothing has been changed').waitFor();
+  await choose(page, 'On whose machine?', 'Our own');
+  await page.getByText('These answers are not kept yet').waitFor();
   await page.getByText('No provider or government can read your data without you').waitFor();
-  await answer(page, /^What if: German government/);
+  await answer(page, /^What if: An intruder/);
   await checkPage(page, 'home-what-if');
   await page.getByRole('button', { name: 'Reset' }).click();
-  await page.getByRole('link', { name: 'More parties' }).click();
+  await page.getByRole('link', { name: 'Ask about others' }).click();
   await heading(page, 'Can they read a new key without you?');
   await party(page, 'Strangers').waitFor();
 });
@@ -108,9 +108,16 @@ test('the first screen says what to choose and why, and marks a "what if"', asyn
 test('the first screen fits a phone, with one party at a time', async (t) => {
   const page = await open(t, '/');
   await page.setViewportSize({ width: 375, height: 800 });
-  await choose(page, 'Party', 'A thief');
+  await choose(page, 'Who could read it', 'A thief');
   await answer(page, /A thief of the machine can take the key/);
   assert.equal(await page.getByRole('columnheader').count(), 2);
+  const parts = ['.conclusion', '.set-up', '.chosen', '.ways'];
+  const tops = await Array.fromAsync(parts, async (part) => (await page.locator(part).boundingBox())?.y ?? 0);
+  assert.deepEqual(
+    tops,
+    tops.toSorted((a, b) => a - b),
+    'the conclusion comes first',
+  );
   assert.ok(await page.evaluate('document.documentElement.scrollWidth <= 375'));
 });
 
@@ -159,7 +166,7 @@ test('an officer asks about parties and countries, tries changes, and prints the
 
   await party(page, 'US government').press('Enter');
   await answer(page, /^Yes, for ever\. The US government/);
-  await page.getByLabel('HSMs on my machine').click();
+  await page.getByLabel('HSMs on another machine of mine').click();
   await answer(page, /^Yes, for now\. The key stays in your HSMs/);
   await page.getByLabel('Key store disconnected').click();
   await answer(page, /^Only through you\. Once you reconnect/);
@@ -167,7 +174,7 @@ test('an officer asks about parties and countries, tries changes, and prints the
   await page.getByText('may have kept a copy').waitFor();
   await checkLayout(page);
   await checkPage(page, 'custody-what-if');
-  await page.getByRole('button', { name: 'Show all parties' }).click();
+  await page.getByRole('button', { name: 'Show everyone' }).click();
   await party(page, 'A thief of the machine').click();
   await answer(page, /^Only through you\. A thief of the machine can get a locked copy/);
   await checkLayout(page);
@@ -258,11 +265,11 @@ test('an earlier answer is not shown when the question now fails', async (t) => 
 
 test('a tenant records its own law', async (t) => {
   const page = await open(t, '/');
-  await page.getByRole('button', { name: 'Our law' }).click();
+  await page.getByRole('button', { name: 'Which law are you under?' }).click();
   await page.keyboard.type('France');
   await page.getByRole('option', { name: 'French law' }).click();
-  await page.getByRole('button', { name: 'Record our law' }).click();
-  await page.getByText('What if: nothing has been changed').waitFor({ state: 'detached' });
+  await page.getByRole('button', { name: 'Keep only our law' }).click();
+  await page.getByText('These answers are not kept yet').waitFor({ state: 'detached' });
   await page.getByRole('columnheader', { name: 'French government' }).waitFor();
   assert.deepEqual(await json('lockholm', 'Lockholm.GetAccountLaw'), { Laws: ['FR'] });
 });

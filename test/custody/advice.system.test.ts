@@ -77,9 +77,7 @@ async function follow(who: string, what: string, expected: RegExp, only?: RegExp
   const before = await ask(who, what);
   assert.match(before.Steps.join('\n'), expected, JSON.stringify(before));
   const script = before.Steps.filter((step) => (only ?? /^[a-z]/).test(step)).join('\n');
-  // The tenant's machine is simulated on the server's, which the command would detect.
-  const asTenant = script.replace('create NEW_STORE', '$& --secrets-on hsms');
-  await run(asTenant.replace('DATA_FOLDER', server.data).replace('REMOVABLE_DISK', home.path));
+  await run(script.replace('DATA_FOLDER', server.data).replace('REMOVABLE_DISK', home.path));
   const { Level } = await ask(who, what);
   if (only === undefined) assert.equal(Level, before.After?.Level, 'the promise');
   return `${before.Level}, then ${Level}`;
@@ -204,10 +202,12 @@ test('an object that moved to the tenant’s HSMs is readable until its earlier 
   await s3.createBucket(object);
   await s3.putObject({ ...object, Body: 'text' });
   await run('lockholm backup create earlier');
-  assert.equal(
-    await follow('operator', 's3://moved', /rekey.*storage erase.*backup delete/s, /^lockholm (?!backup)/),
-    'for-ever, then for-ever',
-  );
+  // These are the steps against an intruder. steps.system.test.ts follows them on two machines.
+  await run(`lockholm key-store create NEW_STORE --secrets-on hsms
+    lockholm key create NEW_KEY --key-store NEW_STORE
+    lockholm key rekey s3://moved --key NEW_KEY
+    lockholm admin storage erase`);
+  assert.equal((await ask('operator', 's3://moved')).Level, 'for-ever');
   assert.equal(await readFromBackup('earlier'), 'text');
   assert.equal(
     await follow('operator', 's3://moved', /^Delete.*backup delete \S+ --yes$/s),

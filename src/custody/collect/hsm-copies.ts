@@ -16,9 +16,7 @@ export function imagesIn(
 ) {
   const sealOpens = hsmImages?.[cluster.id];
   if (sealOpens === undefined || made > completed || erased < created) return [];
-  return [
-    { id: `${cluster.id} in ${id}`, until: undefined, host, sealOpens },
-  ];
+  return [{ id: `${cluster.id} in ${id}`, until: undefined, host, sealOpens }];
 }
 
 /** Like `imagesIn`, for a cluster on other machines. A folder that replaces the server's backup is on that machine. */
