@@ -49,7 +49,10 @@ export function registerHsmHost(program: Command, { flags, inspect, start }: Hsm
       '--profile <name>',
       'add this machine to the account of this profile; --listen then defaults to its address, port 2220',
     )
-    .option('--provider <name>', 'with --profile: who rents this machine out, or nobody if it is your own')
+    .option(
+      '--provider <name>',
+      `with --profile: who rents this machine out, or ${OWN_HARDWARE} if it is your own`,
+    )
     .option('--provider-law <laws>', 'the law of that company, such as US')
     .option('--address <host>', 'with --profile: where the server reaches this machine, if not at --listen')
     .option(

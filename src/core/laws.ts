@@ -121,4 +121,4 @@ const contains = (whole: Law, part: Law): boolean =>
 export const lawsOverlap = (one: Law, other: Law): boolean => contains(one, other) || contains(other, one);
 
 /** The answer to "who rents this machine out?" for a machine of one's own. */
-export const NOBODY = 'nobody';
+export const OWN_HARDWARE = 'nobody';

@@ -52,3 +52,8 @@ const keptDoubts: Readonly<Record<string, Doubt>> = {
     settle: 'Use a new encrypted volume for new data, because what was read stays read.',
   },
 };
+
+/** The warning of a server whose data folder has been used without signatures. */
+export const DEV_FOLDER =
+  'This data folder was created with --dev. In that mode no signature is checked: everybody who could connect to it ' +
+  'could read and change everything. No answer can rule out that somebody did.';

@@ -172,3 +172,16 @@ export function basisText(basis: Basis): string {
       return `assumed: ${basis.because}`;
   }
 }
+
+/** A party that both lists describe keeps its description in the first. */
+export function withNewParties(facts: readonly Fact[], more: readonly Fact[]): readonly Fact[] {
+  const parties = new Set(factsOfKind(facts, 'party').map(({ party }) => party));
+  const isNew = (fact: Fact) =>
+    fact.fact !== 'party' || (!parties.has(fact.party) && parties.add(fact.party));
+  return [...facts, ...more.filter(isNew)];
+}
+
+/** Removes duplicates, which arise when several keys share an account, a cluster or a material. */
+export const distinctFacts = (facts: readonly Fact[]): readonly Fact[] => [
+  ...new Map(facts.map((fact) => [JSON.stringify({ ...fact, basis: null }), fact])).values(),
+];

@@ -29,7 +29,7 @@ test("every access key in the data folder's credentials file counts, not only th
   assert.deepEqual((await machine(sealHere())).accessKeysInFolder, ['AKIAONE', 'AKIATWO']);
 });
 
-test('a seal that cannot be found still opens by itself, but is outside the data folder', async () => {
+test('a seal that cannot be found still opens unattended, but is outside the data folder', async () => {
   const { seal } = await machine('/nowhere/seal');
   assert.deepEqual([seal.inDataFolder, seal.needsQuorum], [false, undefined]);
   assert.equal((await machine(sealHere())).seal.inDataFolder, true);

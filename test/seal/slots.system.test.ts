@@ -142,7 +142,7 @@ test('two of three custodians unseal a server, which is alive and not ready unti
   assert.ok(!(await isOpenOnDisk()));
   const asTenant =
     'AWS_SHARED_CREDENTIALS_FILE=data/credentials AWS_CONFIG_FILE=data/config lockholm custody report';
-  assert.match(await site.shell(asTenant), /count\s+as\s+one\s+party:\s+quorum-1/);
+  assert.match(await site.shell(asTenant), /act\s+together:\s+quorum-1/);
 
   const admin = await freeAddress();
   const unseal = async () => {

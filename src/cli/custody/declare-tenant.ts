@@ -1,6 +1,6 @@
 /** `lockholm custody declare` for a tenant, who can declare only its own law and whose its HSM machines are. */
 
-import { NOBODY } from '../../core/laws.ts';
+import { OWN_HARDWARE } from '../../core/laws.ts';
 import * as model from '../../core/shapes/lockholm.ts';
 import { ApiClient } from '../api-client.ts';
 import type { ProfileOptions } from '../api-profile.ts';
@@ -19,7 +19,7 @@ const FOR_TENANTS: readonly (keyof Answers)[] = ['law', 'provider', 'providerLaw
 /** Validates `--provider` and `--provider-law` of a tenant's machine. Undefined without them. Throws Failure. */
 export function providerIn({ provider, providerLaw }: Pick<Answers, 'provider' | 'providerLaw'>) {
   const [Provider, Laws] = [String(provider ?? '').trim(), lawsIn(String(providerLaw ?? ''))];
-  if (Laws.length > 0 && ['', NOBODY].includes(Provider))
+  if (Laws.length > 0 && ['', OWN_HARDWARE].includes(Provider))
     throw new Failure('--provider-law needs --provider with a name.', EXIT_USAGE);
   return Provider === '' ? undefined : { Provider, Laws };
 }
@@ -51,7 +51,7 @@ export async function declareAsTenant(options: Options, on: Terminal): Promise<v
     );
   if (provider && machine)
     print(
-      `The HSM machine ${machine.Address} is ${provider.Provider === NOBODY ? 'your own' : `rented from ${provider.Provider}`}.`,
+      `The HSM machine ${machine.Address} is ${provider.Provider === OWN_HARDWARE ? 'your own' : `rented from ${provider.Provider}`}.`,
     );
 }
 

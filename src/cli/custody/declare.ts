@@ -1,7 +1,7 @@
 import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';
 import { type Command, Option } from 'commander';
-import { NOBODY } from '../../core/laws.ts';
+import { OWN_HARDWARE } from '../../core/laws.ts';
 import { processUser } from '../../core/process-user.ts';
 import { OPERATOR } from '../../custody/facts.ts';
 import { loadSettings } from '../../settings/settings.ts';
@@ -43,7 +43,7 @@ export function registerDeclare(custody: Command): void {
     .command('declare')
     .description('declare who runs the server, on whose machine, and under which laws')
     .option('--law <laws>', 'the law that you are under, such as DE; or NAME=LAW for somebody else', repeated)
-    .option('--provider <name>', `who rents the machine out, or ${NOBODY} if it is your own`)
+    .option('--provider <name>', `who rents the machine out, or ${OWN_HARDWARE} if it is your own`)
     .option('--provider-law <laws>', 'the law of that company, such as US')
     .option('--machine <name>', 'which machine that is about (default: the server, or a tenant’s only one)')
     .addOption(new Option('--host <name>').hideHelp())
@@ -56,7 +56,7 @@ export function registerDeclare(custody: Command): void {
       'whether the seal’s program needs another machine that refuses a thief',
     )
     .option('--role <name=role>', 'a person or company in a role, such as Ann=staff', repeated)
-    .option('--confined <names>', `the staff who can run only the command lockholm, or ${NOBODY}`)
+    .option('--confined <names>', `the staff who can run only the command lockholm, or ${OWN_HARDWARE}`)
     .option('--keeper <secret=names>', 'who keeps a secret, such as seal=Ann', repeated)
     .option('--releases <names>', 'who chooses the releases that you install')
     .option('--tls-proxy <yes|no>', 'whether a proxy on the machine encrypts all calls from outside')
@@ -148,12 +148,12 @@ async function promptForAnswers({ facts }: DeclarationsFile, host: string, on: T
   const companies = companiesOn({ facts, host });
   const isOwn = companies.length === 0 && partiesOn('provider', { facts, host }).length > 0;
   const provider = await question(
-    `Who rents out this machine, ${host}? A name, or ${NOBODY} if it is your own`,
-    isOwn ? [NOBODY] : companies,
+    `Who rents out this machine, ${host}? A name, or ${OWN_HARDWARE} if it is your own`,
+    isOwn ? [OWN_HARDWARE] : companies,
   );
-  const company = provider || companies[0] || NOBODY;
+  const company = provider || companies[0] || OWN_HARDWARE;
   const providerLaw =
-    company === NOBODY ? '' : await question(`Which law is ${company} under?`, lawsOf(company, facts));
+    company === OWN_HARDWARE ? '' : await question(`Which law is ${company} under?`, lawsOf(company, facts));
   const root = await question(
     'Who administers the machine? Names, separated by commas',
     partiesOn('root', { facts, host }),

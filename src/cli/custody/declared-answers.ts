@@ -4,7 +4,7 @@
  */
 import { hostname } from 'node:os';
 import { FIRST_ACCOUNT } from '../../core/ids.ts';
-import { type Law, NOBODY, parseLaw, unknownLaw } from '../../core/laws.ts';
+import { type Law, OWN_HARDWARE, parseLaw, unknownLaw } from '../../core/laws.ts';
 import { THIS } from '../../custody/collect/declared.ts';
 import { DATABASE, ENGINE, FRONT, OWNER, SEAL, SEAL_FILE } from '../../custody/collect/names.ts';
 import { OPERATOR, partyKinds, TENANT } from '../../custody/facts.ts';
@@ -97,7 +97,7 @@ export const lawsOf = (name: string, facts: readonly DeclaredItem[]): readonly s
   facts.flatMap((fact) => (fact.fact === 'law' && fact.party === name ? (fact.law ?? []) : []));
 
 const selfHosted: Topic = (answer, { known }) => {
-  const isNobodys = answer === 'no' || answer === NOBODY;
+  const isNobodys = answer === 'no' || answer === OWN_HARDWARE;
   const accounts = answer === 'yes' ? [FIRST_ACCOUNT] : isNobodys ? [] : listOf(answer);
   return {
     instead: [{ fact: 'selfhosted' }],
@@ -141,7 +141,7 @@ const provider: Topic = (name, context) => {
   return {
     instead: [...onHost('provider', host), ...leftOver.map((company) => ({ party: company }))],
     facts:
-      name === NOBODY
+      name === OWN_HARDWARE
         ? administrators(context).map((owner) => ({ fact: 'provider', party: owner, host }))
         : [party(name, 'host-provider', name), { fact: 'provider', party: name, host }],
   };
@@ -230,7 +230,7 @@ const keeper: Topic = (answer) => {
 
 const confined: Topic = (answer, { known, facts }) => ({
   instead: [{ fact: 'confined' }],
-  facts: listOf(answer === NOBODY ? '' : answer).map((name) => ({
+  facts: listOf(answer === OWN_HARDWARE ? '' : answer).map((name) => ({
     fact: 'confined',
     party: known.party(name, facts),
   })),

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { NOBODY } from '../../core/laws.ts';
+import { OWN_HARDWARE } from '../../core/laws.ts';
 import * as model from '../../core/shapes/lockholm.ts';
 import { addressText } from '../../hsm/client/address.ts';
 import { ApiClient } from '../api-client.ts';
@@ -39,7 +39,7 @@ async function list(options: TaskOptions): Promise<void> {
         `${addressText({ host: Address, port: Port })}, for ${Zones.join(', ') || 'any zone'}`,
         Connected ? 'connected' : GivenUp === undefined ? (Problem ?? 'not connected') : 'given up',
         `added by ${AddedBy} at ${new Date(Added).toISOString()}`,
-        Provider === NOBODY
+        Provider === OWN_HARDWARE
           ? 'your own'
           : `rented from ${Provider ?? 'an unknown company, until you declare it'}`,
       ],

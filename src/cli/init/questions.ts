@@ -2,7 +2,7 @@
 import { readFileSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { basename, join, resolve } from 'node:path';
-import { NOBODY } from '../../core/laws.ts';
+import { OWN_HARDWARE } from '../../core/laws.ts';
 import { processUser } from '../../core/process-user.ts';
 import { parseSshKey } from '../../core/ssh-signature.ts';
 import { isBucketUrl } from '../../platform/bucket/settings.ts';
@@ -171,14 +171,14 @@ export const questions: readonly Question[] = [
   {
     key: 'provider',
     takes: '<name>',
-    text: `who rents out this machine, or "${NOBODY}" if it is your own`,
+    text: `who rents out this machine, or "${OWN_HARDWARE}" if it is your own`,
     parse: String,
   },
   {
     key: 'provider-law',
     ...laws,
     text: 'the law of that provider',
-    applies: ({ provider = NOBODY }) => provider !== NOBODY,
+    applies: ({ provider = OWN_HARDWARE }) => provider !== OWN_HARDWARE,
   },
   {
     key: 'self-hosted',

@@ -40,7 +40,7 @@ export function startCommand({ isSystem, unit, settings }: Layout): string {
     : `loginctl enable-linger && systemctl --user enable --now ${quoteForShell(unit)}`;
 }
 
-/** The people must prove their shares on the running server before the slot that opens by itself can go. */
+/** The people must prove their shares on the running server before the slot that opens unattended can go. */
 function quorumLines({ layout, settings, recovery }: Plan): readonly string[] {
   const [seal, folder] = [settings.seal, recovery].map(quoteForShell);
   const slot = settings.sealPkcs11 ? 'pkcs11' : settings.sealCommand ? 'command' : 'file';
@@ -60,7 +60,7 @@ function quorumLines({ layout, settings, recovery }: Plan): readonly string[] {
 
 const SEAL_COSTS: Readonly<Record<Plan['sealNeeds'], string>> = {
   nothing:
-    'The seal opens by itself, so a thief of the whole machine can read all data. A seal that needs people or another\n' +
+    'The seal opens unattended, so a thief of the whole machine can read all data. A seal that needs people or another\n' +
     'machine stops that, but the server then waits for them after every reboot: docs/operate/seals.md',
   people: COST_OF_QUORUM,
   machine:

@@ -8,7 +8,8 @@ import { getRules, type RulesRecord } from '../../platform/service/custodians/ru
 import type { Disk } from '../../services/ec2/index.ts';
 import { recorded, toIsoTime, withBasis } from '../basis.ts';
 import { type DeclaredSince, missingDeclarations } from '../declarations.ts';
-import { type Fact, type Facts, factsOfKind } from '../facts.ts';
+import { DEV_FOLDER } from '../doubts.ts';
+import { distinctFacts, type Fact, type Facts, withNewParties } from '../facts.ts';
 import type { AccessPath, Cuts } from './access-path.ts';
 import { withSetUp } from './allegiance.ts';
 import { type BackupGroup, backupFacts, groupBackups, restoringFacts } from './backups.ts';
@@ -107,10 +108,6 @@ interface Common {
   readonly lostDeclarations: readonly DeclarationsEntry[];
   readonly silent: UnreachableClusters;
 }
-
-const DEV_FOLDER =
-  'This data folder was created with --dev. In that mode no signature is checked: everybody who could connect to it ' +
-  'could read and change everything. No answer can rule out that somebody did.';
 
 /** Collects the facts for one page of a report. Data that all subjects share is read once, by `open`. */
 export class Collector {
@@ -329,7 +326,7 @@ export class Collector {
     const paths = usable.flatMap((key) => access.get(key.record ?? key)?.paths ?? []);
     const found = { paths, holdings, backups: groups, keyOutputs, hsmExports, silent: this.#common.silent };
     return {
-      facts: { at: toIsoTime(now), facts: distinct(all) },
+      facts: { at: toIsoTime(now), facts: distinctFacts(all) },
       relatives: question.relatives ?? [],
       contentNotes: contentProviderNotes(this.#common.contentProviders, this.#sources.viewer !== undefined),
       readNotes: await callers.readNotes(related),
@@ -399,16 +396,3 @@ export class Collector {
     return { holdings, known, hsmExports };
   }
 }
-
-/** A party that both lists describe keeps its description in the first. */
-function withNewParties(facts: readonly Fact[], more: readonly Fact[]): readonly Fact[] {
-  const parties = new Set(factsOfKind(facts, 'party').map(({ party }) => party));
-  const isNew = (fact: Fact) =>
-    fact.fact !== 'party' || (!parties.has(fact.party) && parties.add(fact.party));
-  return [...facts, ...more.filter(isNew)];
-}
-
-/** Removes duplicates, which arise when several keys share an account, a cluster or a material. */
-const distinct = (facts: readonly Fact[]): readonly Fact[] => [
-  ...new Map(facts.map((fact) => [JSON.stringify({ ...fact, basis: null }), fact])).values(),
-];

@@ -1,6 +1,6 @@
 /** Decides which machines count as a tenant's because it added them: docs/internals/decisions/hsm-hosts.md#a-tenants-machine. */
 
-import { NOBODY } from '../../core/laws.ts';
+import { OWN_HARDWARE } from '../../core/laws.ts';
 import { isOwnAddress } from '../../hsm-host/own-address.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import {
@@ -47,7 +47,7 @@ export async function claimedMachines(
 
 function providersOf(machine: TenantMachine): Pick<ClaimedMachine, 'provider' | 'formerProviders'> {
   const provider = presentProvider(machine);
-  const former = (machine.providers ?? []).filter((each) => each !== provider && each.name !== NOBODY);
+  const former = (machine.providers ?? []).filter((each) => each !== provider && each.name !== OWN_HARDWARE);
   return { provider, formerProviders: former };
 }
 
@@ -59,7 +59,7 @@ export function claimFacts(claims: readonly ClaimedMachine[], tenant: string, si
   const declared = ({ by, time }: { readonly by: string; readonly time: number }) =>
     ({ basis: 'declared', by, at: toIsoTime(time) }) as const;
   const providerFacts = (provider: MachineProvider, host: string): readonly Fact[] => {
-    if (provider.name === NOBODY)
+    if (provider.name === OWN_HARDWARE)
       return withBasis(declared(provider), { fact: 'provider', party: tenant, host });
     // The suffix keeps a tenant from giving laws to a party that the operator has declared.
     const party = `${provider.name} (your HSM machine’s host)`;

@@ -5,7 +5,7 @@ import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../../../core/errors.ts';
-import { NOBODY } from '../../../core/laws.ts';
+import { OWN_HARDWARE } from '../../../core/laws.ts';
 import * as model from '../../../core/shapes/lockholm.ts';
 import { addressText } from '../../../hsm/client/address.ts';
 import { isOwnAddress } from '../../../hsm-host/own-address.ts';
@@ -142,7 +142,7 @@ async function addMachine(
       ? []
       : [
           'Custody answers count this machine as rented, under any law. If it is your own:',
-          `  ${commandLine({ profile }, 'custody', 'declare', '--machine', MachineId, '--provider', NOBODY)}`,
+          `  ${commandLine({ profile }, 'custody', 'declare', '--machine', MachineId, '--provider', OWN_HARDWARE)}`,
         ]),
   ].join('\n');
 }

@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { accessDenied, ServiceError, validationError } from '../../../core/errors.ts';
-import { NOBODY, parseLaw, unknownLaw } from '../../../core/laws.ts';
+import { OWN_HARDWARE, parseLaw, unknownLaw } from '../../../core/laws.ts';
 import type * as model from '../../../core/shapes/lockholm.ts';
 import { operationsOf } from '../../../platform/service/operation.ts';
 import { noResource } from '../../../platform/service/resolvers.ts';
@@ -24,7 +24,7 @@ export const declareHsmMachine = operation('DeclareHsmMachine', {
     if (call.caller.type !== 'Root' && call.caller.type !== 'IAMUser')
       throw accessDenied('Only a user of the account, or its root, can declare whose an HSM machine is.');
     if (/\p{Cc}/u.test(name)) throw validationError('Provider has a control character.');
-    if (name === NOBODY && Laws.length > 0)
+    if (name === OWN_HARDWARE && Laws.length > 0)
       throw validationError('A machine of your own has the laws of your account. Leave out Laws.');
     const stored = await rows.get(tenantMachineTable, `${call.account}/${id}`);
     if (stored === undefined)
@@ -59,4 +59,6 @@ function lawOf(text: string) {
 }
 
 const formerProviders = (before: readonly MachineProvider[], { name, time }: MachineProvider) =>
-  before.filter((each) => ![name, NOBODY].includes(each.name)).map((each) => ({ until: time, ...each }));
+  before
+    .filter((each) => ![name, OWN_HARDWARE].includes(each.name))
+    .map((each) => ({ until: time, ...each }));

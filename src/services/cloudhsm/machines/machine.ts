@@ -35,7 +35,7 @@ export interface TenantMachine {
 export const GIVEN_UP_HOSTS = 'hsm-host-given-up/';
 
 export interface MachineProvider {
-  /** A company, or `nobody` for a machine of the account's own. */
+  /** A company, or the word of core/laws.ts for a machine of the account's own. */
   readonly name: string;
   readonly laws: readonly Law[];
   /** The address that the machine had. At another one, the same files may be on another company's hardware. */
