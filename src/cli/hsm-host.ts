@@ -1,4 +1,5 @@
 import { type Command, Option } from 'commander';
+import { OWN_HARDWARE } from '../core/laws.ts';
 import type { BackupTarget } from '../hsm-host/backup-target.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
 import { type AddOptions, planMachine, type RunningHost } from './hsm/machine/add.ts';
@@ -49,7 +50,10 @@ export function registerHsmHost(program: Command, { flags, inspect, start }: Hsm
       '--profile <name>',
       'add this machine to the account of this profile; --listen then defaults to its address, port 2220',
     )
-    .option('--provider <name>', 'with --profile: who rents this machine out, or nobody if it is your own')
+    .option(
+      '--provider <name>',
+      `with --profile: who rents this machine out, or ${OWN_HARDWARE} if it is your own`,
+    )
     .option('--provider-law <laws>', 'the law of that company, such as US')
     .option('--address <host>', 'with --profile: where the server reaches this machine, if not at --listen')
     .option(

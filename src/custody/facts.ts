@@ -64,6 +64,8 @@ export const vocabulary = {
   passphrase: { secret: 'text' },
   /** The passphrase withstands offline guessing. */
   strong: { secret: 'text' },
+  /** The programs that yield the secret need another machine, which refuses a stolen one. */
+  remote: { secret: 'text' },
   /** Calls are encrypted all the way to the process. */
   tls: { process: 'text' },
 } as const satisfies Readonly<Record<string, Readonly<Record<string, Field>>>>;
@@ -126,7 +128,6 @@ export const partyKinds = [
   'thief-of-disk',
   'thief-of-backup',
   'thief-of-running-machine',
-  'thief-of-stopped-machine',
 ] as const;
 export type PartyKind = (typeof partyKinds)[number];
 
@@ -171,3 +172,16 @@ export function basisText(basis: Basis): string {
       return `assumed: ${basis.because}`;
   }
 }
+
+/** A party that both lists describe keeps its description in the first. */
+export function withNewParties(facts: readonly Fact[], more: readonly Fact[]): readonly Fact[] {
+  const parties = new Set(factsOfKind(facts, 'party').map(({ party }) => party));
+  const isNew = (fact: Fact) =>
+    fact.fact !== 'party' || (!parties.has(fact.party) && parties.add(fact.party));
+  return [...facts, ...more.filter(isNew)];
+}
+
+/** Removes duplicates, which arise when several keys share an account, a cluster or a material. */
+export const distinctFacts = (facts: readonly Fact[]): readonly Fact[] => [
+  ...new Map(facts.map((fact) => [JSON.stringify({ ...fact, basis: null }), fact])).values(),
+];

@@ -109,7 +109,7 @@ test('the first screen fits a phone, with one party at a time', async (t) => {
   const page = await open(t, '/');
   await page.setViewportSize({ width: 375, height: 800 });
   await choose(page, 'Who could read it', 'A thief');
-  await answer(page, /A thief of the disk can take the key/);
+  await answer(page, /A thief of the machine can take the key/);
   assert.equal(await page.getByRole('columnheader').count(), 2);
   const parts = ['.conclusion', '.set-up', '.chosen', '.ways'];
   const tops = await Array.fromAsync(parts, async (part) => (await page.locator(part).boundingBox())?.y ?? 0);
@@ -175,18 +175,18 @@ test('an officer asks about parties and countries, tries changes, and prints the
   await checkLayout(page);
   await checkPage(page, 'custody-what-if');
   await page.getByRole('button', { name: 'Show everyone' }).click();
-  await party(page, 'A thief of the disk').click();
-  await answer(page, /^Only through you\. A thief of the disk can get a locked copy/);
+  await party(page, 'A thief of the machine').click();
+  await answer(page, /^Only through you\. A thief of the machine can get a locked copy/);
   await checkLayout(page);
   await checkPage(page, 'custody-all-parties');
   await page.getByLabel('Key exported to KMS').click();
-  await answer(page, /^Yes, for ever\. A thief of the disk/);
+  await answer(page, /^Yes, for ever\. A thief of the machine/);
   await page.goBack();
   await answer(page, /^Only through you\./);
 
   await goTo(page, '/custody');
   await page.getByRole('link', { name: 'Printable report' }).click();
-  await answer(page, /A thief of the disk can take the key/);
+  await answer(page, /A thief of the machine can take the key/);
   await page.getByRole('button', { name: 'Print' }).click({ trial: true });
   await checkPage(page, 'custody-report');
   await checkVerdictsOnPhone(page);

@@ -105,7 +105,7 @@ test('an image under a recovery key changes no answer, even if the unlock code w
   const withImage = (target: 'recovery-key' | 'server', since = 0): readonly KnownBackup[] => [
     {
       ...{ id: 'repository', path: '', created: 0, completed: undefined, deleted: undefined, domainKeys: [] },
-      where: 'other disk',
+      where: 'machine',
       remoteImages: [{ clusterId: ID, machine: 'own', target, since, hostOpens: false }],
     },
   ];

@@ -15,7 +15,7 @@ import { DeclaredNames } from '../custody/declared-names.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { asUsageError } from '../settings-file.ts';
 import { type Layout, layoutFor } from './layout.ts';
-import { type Answers, passedSettings, peopleIn } from './questions.ts';
+import { type Answers, passedSettings, peopleIn, SEAL_NEEDS } from './questions.ts';
 
 /** A server on this machine. */
 export interface Site {
@@ -29,6 +29,7 @@ export interface Plan extends Site {
   readonly backup: string;
   readonly recovery: string;
   readonly rules: Rules | undefined;
+  readonly sealNeeds: (typeof SEAL_NEEDS)[number];
 }
 
 /** Throws Failure if the answers contradict each other. */
@@ -65,6 +66,7 @@ export function planServer(answers: Answers): Plan {
     settingsText: file.text,
     backup: assertDefined(settings.backup ?? undefined, 'backup'),
     recovery: assertDefined(settings.recoveryFolder ?? undefined, 'recovery folder'),
+    sealNeeds: SEAL_NEEDS.find((each) => each === answers['seal-needs']) ?? 'nothing',
     rules: answers.custodians === undefined ? undefined : rulesOf(answers),
   };
 }
@@ -77,9 +79,10 @@ function listenFor({ hostname: host, port }: URL): string {
 /** Declares what `lockholm custody declare` would with the same options. */
 function declareSetUp(file: DeclarationsFile, answers: Answers): void {
   const { root, law, provider, 'provider-law': providerLaw, 'self-hosted': selfHosted } = answers;
+  const sealService = answers['seal-needs'] === 'machine' ? 'yes' : undefined;
   declareAnswers(
     file,
-    { root, law, provider, providerLaw, selfHosted },
+    { root, law, provider, providerLaw, selfHosted, sealService },
     {
       // Nodes share their facts, so they cannot name one machine.
       host: answers.store === undefined ? hostname() : THIS,

@@ -2,7 +2,7 @@
 import { readFileSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { basename, join, resolve } from 'node:path';
-import { NOBODY } from '../../core/laws.ts';
+import { OWN_HARDWARE } from '../../core/laws.ts';
 import { processUser } from '../../core/process-user.ts';
 import { parseSshKey } from '../../core/ssh-signature.ts';
 import { isBucketUrl } from '../../platform/bucket/settings.ts';
@@ -82,6 +82,9 @@ export const passedSettings = settingRows.filter(({ key, takes }) => takes && ke
 const setting = (key: string, changes: Partial<Question>): readonly Question[] =>
   passedSettings.filter((row) => row.key === key).map((row) => ({ ...questionFor(row), ...changes }));
 
+/** What a start of the server can wait for. */
+export const SEAL_NEEDS = ['nothing', 'people', 'machine'] as const;
+
 const never = () => false;
 const none = () => '';
 const places = ({ folder }: Answers) => defaultPlaces(layoutFor(folder));
@@ -135,6 +138,19 @@ export const questions: readonly Question[] = [
     },
     fallback: (answers) => places(answers).seal,
   }),
+  {
+    key: 'seal-needs',
+    takes: '<what>',
+    text:
+      'what the seal needs at every reboot, while the server waits: nothing (a thief of the machine can then read ' +
+      'all data), people (two of three), or machine (another one)',
+    parse: oneOf(SEAL_NEEDS),
+    fallback: () => 'nothing',
+  },
+  ...setting('seal-command', {
+    text: 'a shell command that gets the seal’s key from that machine: docs/operate/seals.md',
+    applies: (answers) => answers['seal-needs'] === 'machine' && !('seal-pkcs11' in answers),
+  }),
   ...setting('backup', {
     text: 'the backup: a folder on a third disk, or s3://BUCKET/PREFIX',
     fallback: (answers) => places(answers).backup,
@@ -155,14 +171,14 @@ export const questions: readonly Question[] = [
   {
     key: 'provider',
     takes: '<name>',
-    text: `who rents out this machine, or "${NOBODY}" if it is your own`,
+    text: `who rents out this machine, or "${OWN_HARDWARE}" if it is your own`,
     parse: String,
   },
   {
     key: 'provider-law',
     ...laws,
     text: 'the law of that provider',
-    applies: ({ provider = NOBODY }) => provider !== NOBODY,
+    applies: ({ provider = OWN_HARDWARE }) => provider !== OWN_HARDWARE,
   },
   {
     key: 'self-hosted',

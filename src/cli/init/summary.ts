@@ -1,6 +1,8 @@
 /** Formats the summary that `lockholm init` prints at its end. */
 import { existsSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
+import { SLOT_HOLDERS } from '../../custody/collect/names.ts';
+import { ADD_QUORUM, COST_OF_QUORUM, ROTATE_SEAL } from '../../custody/seal-steps.ts';
 import { authorityKeyPath } from '../../operator/tls/authority-files.ts';
 import { isBucketUrl } from '../../platform/bucket/settings.ts';
 import { shareDisk } from '../../platform/files/disks.ts';
@@ -38,6 +40,37 @@ export function startCommand({ isSystem, unit, settings }: Layout): string {
     : `loginctl enable-linger && systemctl --user enable --now ${quoteForShell(unit)}`;
 }
 
+/** The people must prove their shares on the running server before the slot that opens unattended can go. */
+function quorumLines({ layout, settings, recovery }: Plan): readonly string[] {
+  const [seal, folder] = [settings.seal, recovery].map(quoteForShell);
+  const slot = settings.sealPkcs11 ? 'pkcs11' : settings.sealCommand ? 'command' : 'file';
+  const asService = (line: string) =>
+    layout.isSystem && line.startsWith('lockholm seal unseal') ? `runuser -u lockholm -- ${line}` : line;
+  const steps = [...ADD_QUORUM.map(asService), `lockholm seal remove ${slot}`, ROTATE_SEAL];
+  return settings.store === null
+    ? [
+        ...steps.map((step) => (/^[A-Z]/.test(step) ? `# ${step}` : step)),
+        `lockholm custody declare --law ${SLOT_HOLDERS}=YOUR_COUNTRY`,
+        `mv ${seal}.generation-* ${folder}/ && cp ${seal} ${folder}/seal`,
+      ]
+    : [
+        '# Add a quorum to the seal, and remove its other slot: docs/operate/several-nodes.md#change-the-seal',
+      ];
+}
+
+const SEAL_COSTS: Readonly<Record<Plan['sealNeeds'], string>> = {
+  nothing:
+    'The seal opens unattended, so a thief of the whole machine can read all data. A seal that needs people or another\n' +
+    'machine stops that, but the server then waits for them after every reboot: docs/operate/seals.md',
+  people: COST_OF_QUORUM,
+  machine:
+    'After every reboot, the server serves nothing until the other machine answers. That machine must refuse a stolen\n' +
+    'one. If it is lost, so is the data, unless you add a quorum: docs/operate/seals.md#a-quorum',
+};
+
+/** Says what a thief of the machine gets, or what stopping one costs. */
+export const showCostOfSeal = ({ sealNeeds }: Plan): void => print(`\n${SEAL_COSTS[sealNeeds]}`);
+
 /** Returns the line that makes commands find this server, unless they do already. */
 export function selectCommands(layout: Layout): readonly string[] {
   const found = findSettingsFile(undefined) ?? findInstalledFile();
@@ -49,16 +82,19 @@ export function selectCommands(layout: Layout): readonly string[] {
 }
 
 /** Lists the commands that complete the server. */
-export function showNextSteps({ layout, rules, recovery, settings }: Plan): void {
+export function showNextSteps(plan: Plan): void {
+  const { layout, rules, recovery, settings } = plan;
   const request = quoteForShell(layout.request);
+  const identities = plan.sealNeeds === 'people' ? ' --share KEY_FILE_1 --share KEY_FILE_2' : '';
   const signers = rules?.people.map(({ name }) => name).join(', ');
   const lines = [
     ...selectCommands(layout),
     startCommand(layout),
+    ...(plan.sealNeeds === 'people' ? quorumLines(plan) : []),
     signers &&
       `lockholm custodians approve ${request} --key SSH-KEY  # ${signers}, within ${REQUEST_DAYS} days`,
     signers && `lockholm custodians run ${request}`,
-    `lockholm backup drill --seal ${quoteForShell(join(recovery, 'seal'))}`,
+    `lockholm backup drill --seal ${quoteForShell(join(recovery, 'seal'))}${identities}`,
     'lockholm doctor',
   ];
   print(`\nNext:\n  ${lines.filter(Boolean).join('\n  ')}`);

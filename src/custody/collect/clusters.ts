@@ -300,7 +300,6 @@ export class Clusters implements HsmFacts {
           host,
           user,
           isUnlocked: !CLOSED.includes(state),
-          onDataDisk: true,
           ...(hsm.deletedIn === 'unattended' && { sealOpens: true }),
         },
       ];

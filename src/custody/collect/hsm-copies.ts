@@ -9,21 +9,19 @@ export type HostOf = (machine: string | undefined) => string | undefined;
 
 /** Returns the images of a cluster in a backup of the server as one backup, if they may hold the material. */
 export function imagesIn(
-  { id, created, completed = Infinity, hsmImages, where }: KnownBackup,
+  { id, created, completed = Infinity, hsmImages }: KnownBackup,
   cluster: ClusterRecord,
   { made = 0, erased = Infinity }: HsmMaterialName,
   { host }: Machine,
 ) {
   const sealOpens = hsmImages?.[cluster.id];
   if (sealOpens === undefined || made > completed || erased < created) return [];
-  return [
-    { id: `${cluster.id} in ${id}`, until: undefined, host, onDataDisk: where === 'data disk', sealOpens },
-  ];
+  return [{ id: `${cluster.id} in ${id}`, until: undefined, host, sealOpens }];
 }
 
 /** Like `imagesIn`, for a cluster on other machines. A folder that replaces the server's backup is on that machine. */
 export function remoteImagesIn(
-  { id, completed = Infinity, remoteImages = [], where }: KnownBackup,
+  { id, completed = Infinity, remoteImages = [] }: KnownBackup,
   cluster: ClusterRecord,
   { made = 0, erased = Infinity }: HsmMaterialName,
   hostOf: HostOf,
@@ -34,7 +32,6 @@ export function remoteImagesIn(
       id: `${cluster.id} from ${machine} in ${target === 'folder' ? 'its backup folder' : id}`,
       until: undefined,
       host: hostOf(target === 'folder' ? machine : undefined),
-      onDataDisk: target === 'folder' || where === 'data disk',
       sealOpens: hostOpens,
       madeOn: { host: hostOf(machine), hasRecoveryKey: target === 'recovery-key' },
     }));
@@ -52,7 +49,6 @@ export function filesOf(backup: BackupRecord, { start }: ClusterRecord, isCopied
     id: fileName(backup, machine),
     until: state === 'PENDING_DELETION' && !isCopied ? deletion : undefined,
     host: hostOf(machine),
-    onDataDisk: true,
     // A pending backup gets the cluster's current mode. If an older backup has no recorded mode, assume the worst.
     sealOpens: content === undefined ? start === 'unattended' : content.hostOpens,
   }));
