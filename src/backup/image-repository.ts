@@ -5,12 +5,22 @@ import { readCopy } from './repository/copies.ts';
 import type { Repository } from './repository/repository.ts';
 import type { Backup } from './write/backup.ts';
 
-export function imageRepository(backup: Backup, refusesInOutage: () => boolean): ImageRepository {
+export function imageRepository(
+  backup: Backup,
+  isOnDataDisk: () => boolean,
+  refusesInOutage: () => boolean,
+): ImageRepository {
   // Tenants cause these reads, so only one at a time competes with the writer.
   const reads = new TaskQueue();
   return {
     get images() {
       return backup.state.newest?.clusters ?? [];
+    },
+    get isFailing() {
+      return backup.state.problem !== undefined;
+    },
+    get isOnDataDisk() {
+      return isOnDataDisk();
     },
     get refusesInOutage() {
       return refusesInOutage();

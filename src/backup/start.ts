@@ -11,6 +11,7 @@ import type { PostgresStore } from '../platform/database/postgres/store.ts';
 import type { FrontRows, LogAuthenticator } from '../platform/database/rows-contract.ts';
 import type { Tables } from '../platform/database/table.ts';
 import { freeSpace } from '../platform/files/disk-space.ts';
+import { shareDisk } from '../platform/files/disks.ts';
 import { lockholmVersion } from '../platform/files/version.ts';
 import type { ClockGuard } from '../platform/jobs/clock-guard.ts';
 import type { ServiceHost } from '../platform/service/host.ts';
@@ -179,8 +180,11 @@ export async function bindBackup(front: BackupStart) {
     return shared;
   }
   const continuous = path === null ? undefined : await track(path);
+  const isOnDataDisk = () => path !== null && !bucket && !source.isNode && shareDisk(path, data);
   if (continuous)
-    clusters.useRepository(imageRepository(continuous, () => live.current.backupOutage === 'refuse'));
+    clusters.useRepository(
+      imageRepository(continuous, isOnDataDisk, () => live.current.backupOutage === 'refuse'),
+    );
   retention.backupNeeds = () => (continuous ? (continuous.state.newest?.segment ?? 0) : Infinity);
   closing.defer(() => continuous?.stop());
   closing.defer(() => stopping.abort(new Error('the server stopped')));

@@ -6,8 +6,10 @@ import { Clusters } from '../../src/custody/collect/clusters.ts';
 import type { KnownBackup } from '../../src/custody/collect/sources.ts';
 import type { HostClient } from '../../src/hsm-host/client.ts';
 import { HsmHosts } from '../../src/hsm-host/hosts.ts';
-import { type ClusterRecord, tenantMachineTable } from '../../src/services/cloudhsm/index.ts';
+import { giveUpHsms } from '../../src/services/cloudhsm/cluster/give-up.ts';
+import { type ClusterRecord, clusterTable, tenantMachineTable } from '../../src/services/cloudhsm/index.ts';
 import { placeHsm } from '../../src/services/cloudhsm/rules/machine.ts';
+import { clusterTimers } from '../../src/services/cloudhsm/timers.ts';
 import { keyStoreTable } from '../../src/services/kms/index.ts';
 import { ACCOUNT, REGION, startKms } from '../support/kms.ts';
 import { overwriteRow } from '../support/rows.ts';
@@ -97,6 +99,24 @@ for (const [other, party] of [
     await putCluster(other, {});
     assert.deepEqual((await judged()).exposed, parties);
   });
+
+test('an HSM that was given up still counts as having the keys, and its exports as unknown', async () => {
+  await putCluster('partners', { hsms: [hsmOn('own'), { ...hsmOn('partners'), address: ':1' }] });
+  const stored = (await kms.rows.get(clusterTable, `${ACCOUNT}/${REGION}/${ID}`)) ?? assert.fail();
+  const { put: [row] = [] } = giveUpHsms(stored, ({ machine }) => machine === 'partners', 1, {
+    timers: clusterTimers,
+  });
+  await put('hsm-cluster', ID, row?.value ?? assert.fail());
+  assert.deepEqual((await judged()).readers, ['partner']);
+  const [afterErasure] = await holding(5);
+  assert.deepEqual(
+    afterErasure?.members.map(({ id }) => id),
+    ['hsm-on-partners'],
+  );
+  assert.equal(afterErasure?.mayHaveUnknownExports, true);
+  const [subject] = (await reporterOf(kms, { hsm, declared }).about(ID)).subjects;
+  assert.match(subject?.notes.join() ?? '', /hsm-on-partners was given up/);
+});
 
 test('an image under a recovery key changes no answer, even if the unlock code was saved on the server', async (t) => {
   t.after(() => {

@@ -106,6 +106,8 @@ function remoteCluster(call: () => Promise<never>) {
   images.repository = {
     images: [],
     refusesInOutage: true,
+    isFailing: false,
+    isOnDataDisk: false,
     read: async () => undefined,
     wake: () => undefined,
   };

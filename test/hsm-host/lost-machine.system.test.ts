@@ -120,7 +120,7 @@ test('a rehearsal opens the backup that has a new key, and the repository has no
   clusterId = (await clusterOf(shop)).ClusterId ?? '';
   assert.doesNotMatch(
     await shell('first', 'lockholm key create papers --key-store vault --profile shop'),
-    /no backup/,
+    /No backup/,
   );
   assert.match(
     await shell('laptop', 'lockholm key-store rehearse vault --secrets safe --profile shop'),
@@ -194,7 +194,7 @@ test('a machine without a recovery key keeps creating keys, and is reported as n
   await shell('second', 'lockholm key-store restore vault --secrets safe --profile shop');
   assert.match(
     await shell('second', 'lockholm key create unsaved --key-store vault --profile shop'),
-    /This key is in no backup.* --recovery-key/,
+    /No backup on another disk has this key.* --recovery-key/,
   );
   assert.match(await status(), /ClusterNotBackedUp.*NOT BACKED UP|NOT BACKED UP.*ClusterNotBackedUp/s);
   const rehearsal = await run('laptop', 'lockholm key-store rehearse vault --secrets safe --profile shop');

@@ -4,6 +4,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { KMS } from '@aws-sdk/client-kms';
+import { initRepository } from '../../src/backup/repository/folder.ts';
 import { ApiClient } from '../../src/cli/api-client.ts';
 import * as model from '../../src/core/shapes/lockholm.ts';
 import { HistoryFile } from '../../src/log/history/history-file.ts';
@@ -19,10 +20,15 @@ import type { TestServer } from '../support/server.ts';
 
 await requirePrograms('postgres');
 const folder = await temporaryFolder();
-const [postgres, machine] = await Promise.all([startPostgres(), startHsmMachine(join(folder.path, 'hsms'))]);
+const [postgres, machine] = await Promise.all([
+  startPostgres(),
+  startHsmMachine(join(folder.path, 'hsms'), 'localhost:0', ['--backup-to-server']),
+]);
+const repository = join(folder.path, 'repository');
+await initRepository(repository, 'repository');
 // The first node leads, because it starts alone.
 const server = await startNodes(await postgres.createDatabase(), 1, {
-  args: [...withHsmsAt(machine), '--hsm-allow-list=127.0.0.1'],
+  args: [...withHsmsAt(machine), '--hsm-allow-list=127.0.0.1', '--backup', repository],
 });
 const [leader, follower] = [server.nodes[0] as TestServer, await server.add()];
 
@@ -51,7 +57,7 @@ let made = { id: '', hsms: [''], KeyId: '' };
 test('every node connects to a machine that a tenant adds through one, and forgets it after its removal', async (t) => {
   const config = join(folder.path, 'config');
   await writeFile(config, `[default]\nregion = us-east-1\nendpoint_url = ${follower.endpoint}\n`);
-  const env = { AWS_CONFIG_FILE: config, AWS_SHARED_CREDENTIALS_FILE: credentialsFile };
+  const env = { HOME: folder.path, AWS_CONFIG_FILE: config, AWS_SHARED_CREDENTIALS_FILE: credentialsFile };
   const own = await startHsmMachine(join(folder.path, 'own'), '127.0.0.1:0', ['--profile=default'], env);
   t.after(() => own.stop());
   const api = new ApiClient({
@@ -72,6 +78,18 @@ test('a cluster that is made through a follower is active on every node, and ser
   const hsms = [hsm, await user.join(id, hsm)];
   const { arn: KeyId } = await keyInStore({ kms: kmsAt(follower) }, user, id, hsm);
   made = { id, hsms, KeyId };
+  const api = new ApiClient({
+    endpoint: new URL(follower.endpoint),
+    region: 'us-east-1',
+    credentials,
+    ca: undefined,
+  });
+  const { KeyIds, NewerKeyIds, Image } = await api.call(model, 'GetHsmImage', { ClusterId: id });
+  assert.deepEqual(
+    [KeyIds.length, NewerKeyIds, Image?.Target],
+    [1, [], 'server'],
+    'the new key is backed up',
+  );
   for (const each of hsms) await userAt(leader).hsmReaches(id, each, 'ACTIVE');
   const { CiphertextBlob } = await kmsAt(leader).encrypt({ KeyId, Plaintext });
   assert.deepEqual(

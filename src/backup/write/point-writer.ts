@@ -29,6 +29,7 @@ const MAX_KEPT_ROWS = 50_000;
 const IDLE_MS = 60_000;
 const IDLE_CHANGES = 1000;
 const MAX_CUTS = 5;
+const IMAGE_COPY = /^clusters\/\d{12}-backup-\w+$/;
 
 export interface PointWriterParts {
   readonly source: BackupSource;
@@ -240,7 +241,10 @@ export class PointWriter {
   async #takeRemoteImages(number: number): Promise<Point['clusters']> {
     const { source, repository, isLone } = this.#parts;
     if (isLone) return [];
-    return source.clusters.takeRemote(this.#headOfThisSeal()?.clusters ?? [], async (image, bytes) => {
+    // The image of a lost machine cannot be made again, so it outlasts a rotation of the seal. The head is then not
+    // authentic, but the tenant's secrets authenticate an image.
+    const known = this.head?.summary.clusters.filter(({ remote, copy }) => remote && IMAGE_COPY.test(copy));
+    return source.clusters.takeRemote(known ?? [], async (image, bytes) => {
       const copy = numberedName('clusters', number, image.backupId);
       await repository.copy(copy, bytes);
       return { ...image, copy };

@@ -114,7 +114,9 @@ Its secrets were written to:
     Lets admin connect the store, add HSMs and manage their users.${recovery}
 Keep two copies of that folder away from the server, for example in a password manager and in a safe. Then delete
 it here: commands ask for a secret whose file is missing. The server's backups do not contain these secrets.
-Once it is deleted, record that for the custody report:
+To check a copy:
+  ${commandLine(target, 'key-store', 'rehearse', profile.keyStore ?? profile.clusterId, '--secrets', 'COPY')}
+Once the folder is deleted here, record that for the custody report:
   ${withTarget(secretsTagCommand(profile.clusterId, 'elsewhere', region), { ...target, region: undefined })}
 After a restart of the HSMs:
   lockholm hsm unlock --cluster-id ${profile.clusterId}`;

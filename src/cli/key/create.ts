@@ -45,7 +45,9 @@ async function warnIfNotBackedUp(api: ApiClient, { keyStore, externalKey }: Opti
     .call(model, 'DescribeKeyBackup', store ? { ClusterId: store.CloudHsmClusterId } : {})
     .catch(() => undefined);
   if (backup?.Problem !== undefined)
-    printNotice(`This key is in no backup. If its disk is lost, so is all data under it. ${backup.Problem}`);
+    printNotice(
+      `No backup on another disk has this key. If the key is lost, so is all data under it. ${backup.Problem}`,
+    );
 }
 
 function parseDays(given: string): number {

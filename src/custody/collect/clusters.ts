@@ -302,6 +302,7 @@ export class Clusters implements HsmFacts {
           isUnlocked: !CLOSED.includes(state),
           onDataDisk: true,
           ...(hsm.deletedIn === 'unattended' && { sealOpens: true }),
+          ...(hsm.givenUp !== undefined && { wasGivenUp: true }),
         },
       ];
     });

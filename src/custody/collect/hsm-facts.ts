@@ -15,6 +15,8 @@ export interface HsmMember {
   readonly onDataDisk: boolean;
   /** Set if it left the cluster in unattended mode, so that its host's seal opens it whatever the mode is now. */
   readonly sealOpens?: boolean;
+  /** Set if its owner gave it up, so that no receipt of it will come. */
+  readonly wasGivenUp?: boolean;
 }
 
 export interface HsmBackup {

@@ -85,6 +85,16 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
         'The machine of its HSMs is reached at an address of the server’s own machine. Either a tunnel is in use or they are the same machine, so the declaration of who is root there cannot be verified.',
       ]
     : []),
+  ...[
+    ...new Set(
+      collected.holdings.flatMap(({ cluster }) =>
+        cluster.members.flatMap(({ id, wasGivenUp }) => (wasGivenUp ? id : [])),
+      ),
+    ),
+  ].map(
+    (id) =>
+      `${id} was given up without a receipt, so it is unknown what its machine still has. It counts as unlocked, with the keys and passwords of its cluster. Only new keys in a new cluster end that.`,
+  ),
   ...[...new Set(unreachableClusters(collected))].map(
     (cluster) =>
       `No HSM of ${cluster} can be asked now which keys left it. Unlock one, check the account’s storage limit if it is on your own machine, or add the receipt of an exported key: lockholm custody receipt add FILE`,

@@ -31,6 +31,9 @@ export interface ImageRepository {
   readonly images: readonly StoredImage[];
   /** Whether new keys are refused while they cannot be backed up. */
   readonly refusesInOutage: boolean;
+  readonly isFailing: boolean;
+  /** Whether it would be lost with the disk of the server's data. */
+  readonly isOnDataDisk: boolean;
   /** Returns bytes of a copy, fewer at its end. Resolves with undefined if the copy is damaged or cannot be read. */
   read(copy: string, at: number, size: number): Promise<Buffer | undefined>;
   /** Starts a point soon, if this node writes the repository. */

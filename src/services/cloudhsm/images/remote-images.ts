@@ -6,6 +6,9 @@
  * next point takes whatever has arrived. Only CreateKey in that cluster waits: the HSMs generate the key, the call asks
  * them for their number of changes, and it commits the key's row once a point has an image with that many. If none
  * comes, the key never existed, and the job for orphans removes it from the HSMs.
+ *
+ * An HSM counts a change before the other members have it, so an image from another member can be credited with a key
+ * that is still on its way. The number of keys shows that: the leader then fetches again, and CreateKey waits for it.
  */
 import { hash } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -30,6 +33,10 @@ const POLL_MS = 20;
 const RETRY_MS = 1000;
 
 const NO_REPOSITORY = 'The server has no backup repository. Its operator sets one up: docs/operate/backup.md';
+const FAILING = "The server's backup is failing. Its operator can find the reason with: lockholm status";
+const SAME_DISK = "The server's backup is on the same disk as its data.";
+const NO_IMAGE =
+  "The server's backup has no image of the HSMs, and gets none until one is running and unlocked.";
 const NO_TARGET =
   'The machine of the HSMs sends no backup. Start lockholm hsm host there with --recovery-key FILE, or on a machine of the operator with --backup-to-server.';
 
@@ -53,6 +60,8 @@ export class RemoteImages {
   readonly #failures = new Map<string, { readonly message: string; readonly at: number }>();
   /** The image that was last given to a point, which the repository may not show yet. */
   readonly #taken = new Map<string, ClusterImage | undefined>();
+  /** The number of keys that the HSMs had reported when the last image was requested. */
+  readonly #reportedKeys = new Map<string, number>();
   /** Keyed by account. */
   readonly #rations = new Map<string, TokenBucket>();
 
@@ -74,15 +83,13 @@ export class RemoteImages {
   whyNotBackedUp(cluster?: ClusterRecord): string | undefined {
     if (this.repository === undefined) return NO_REPOSITORY;
     if (cluster?.device !== undefined) return `The keys are only in the device ${cluster.device}.`;
-    if (cluster?.elsewhere === undefined) return undefined;
+    if (this.repository.isFailing && !this.repository.refusesInOutage) return FAILING;
+    if (cluster?.elsewhere === undefined) return this.repository.isOnDataDisk ? SAME_DISK : undefined;
     const hosts = cluster.hsms.flatMap((hsm) => this.#parts.host.find(locationOf(cluster, hsm)) ?? []);
-    // The target of a host that is not connected is not known.
-    const hasTarget =
-      hosts.length === 0
-        ? this.newestOf(cluster.id) !== undefined
-        : hosts.some(({ backupTarget }) => backupTarget.kind !== 'none');
+    if (hosts.length > 0 && hosts.every(({ backupTarget }) => backupTarget.kind === 'none')) return NO_TARGET;
+    if (this.newestOf(cluster.id) === undefined && this.#sourcesOf(cluster).length === 0) return NO_IMAGE;
     const failure = this.#failures.get(cluster.id);
-    return hasTarget ? failure && `The last backup of the HSMs failed: ${failure.message}.` : NO_TARGET;
+    return failure && `The last backup of the HSMs failed: ${failure.message}.`;
   }
 
   /**
@@ -97,12 +104,16 @@ export class RemoteImages {
       (hsm) => host.find(locationOf(cluster, hsm))?.backupTarget.kind === 'none',
     );
     if (repository === undefined || cluster.elsewhere === undefined || sendsNone) return;
+    const began = this.#parts.clock.now();
     // Each host also reports these numbers to the leader, which then fetches an image.
     const changes = await changesOf(cluster.hsms, this.#parts, true).catch(() => undefined);
-    const isKnown = changes !== undefined && this.#sourcesOf(cluster).length > 0;
+    const sources = this.#sourcesOf(cluster);
+    const keys = this.#keysIn(sources);
+    const isKnown = changes !== undefined && sources.length > 0;
     for (const end = performance.now() + WAIT_MS; isKnown && performance.now() < end; await delay(POLL_MS)) {
       const image = this.newestOf(cluster.id);
-      if (image !== undefined && hasChanges(image, changes)) return;
+      const hasKeys = image !== undefined && (image.content.keys >= keys || image.created > began);
+      if (hasKeys && hasChanges(image, changes)) return;
     }
     if (!repository.refusesInOutage) return;
     const reason = this.whyNotBackedUp(cluster) ?? 'Check the connection with their machine, and try again.';
@@ -140,7 +151,10 @@ export class RemoteImages {
       this.#fetched.get(id)?.image ?? (this.#taken.has(id) ? this.#taken.get(id) : this.newestOf(id));
     const hasSameTarget = ({ remote }: Source): boolean =>
       remote.target === last?.remote?.target && remote.recipient === last.remote.recipient;
-    const isCurrent = last !== undefined && hasChanges(last, changes) && sources.some(hasSameTarget);
+    const keys = this.#keysIn(sources);
+    const hasKeys = keys <= Math.max(last?.content.keys ?? 0, this.#reportedKeys.get(id) ?? 0);
+    const isCurrent =
+      last !== undefined && hasChanges(last, changes) && hasKeys && sources.some(hasSameTarget);
     if (isCurrent) this.#failures.delete(id);
     const now = performance.now();
     if (isCurrent || sources.length === 0 || now < (this.#failures.get(id)?.at ?? 0) + RETRY_MS) return;
@@ -155,6 +169,11 @@ export class RemoteImages {
       // A change may have been reported in the meantime.
       this.refresh(cluster);
     });
+  }
+
+  /** Returns the number of keys that all of these HSMs had at their last reports. */
+  #keysIn(sources: readonly Source[]): number {
+    return Math.min(...sources.map(({ hsmId }) => this.#parts.host.status(hsmId)?.keys ?? 0));
   }
 
   /** Returns the active HSMs whose hosts have a target. */
@@ -174,6 +193,7 @@ export class RemoteImages {
     changes: Readonly<Record<string, number>>,
     ration: TokenBucket,
   ): Promise<void> {
+    const keys = this.#keysIn(sources);
     for (const { hsmId, remote } of sources) {
       const created = this.#parts.clock.now();
       try {
@@ -187,6 +207,7 @@ export class RemoteImages {
           remote,
         };
         this.#fetched.set(clusterId, { image, bytes });
+        this.#reportedKeys.set(clusterId, keys);
         this.#failures.delete(clusterId);
         return this.repository?.wake();
       } catch (error) {

@@ -21,6 +21,7 @@ import type { StoredImage } from '../images/image.ts';
 import { addHsm } from '../operations/create-hsm.ts';
 import { clusterResource } from '../resources.ts';
 import { machineProblem, requireBackupAt } from '../rules/machine.ts';
+import { isTenantMachine } from './machine.ts';
 import type { MachineParts } from './operations.ts';
 
 const operation = operationsOf<typeof model, MachineParts>();
@@ -51,8 +52,8 @@ export const giveUpHsm = operation('GiveUpHsm', {
       throw resourceNotFound(`The cluster has no HSM ${HsmId}.`);
     }
     const isReachable = machineProblem(cluster, hsm, parts.host) === undefined;
-    // Another machine can answer and still never finish a deletion.
-    const isStuck = hsm.state === 'DELETE_IN_PROGRESS' && cluster.elsewhere !== undefined;
+    // A tenant's machine can answer and still never finish a deletion. On a shared one, the process would stay behind.
+    const isStuck = hsm.state === 'DELETE_IN_PROGRESS' && isTenantMachine(hsm.machine);
     if (isReachable && !Erase && !isStuck)
       throw invalidRequest(
         `The machine of ${HsmId} answers. Unlock the HSM, or add --erase to erase it without a backup.`,
@@ -110,7 +111,7 @@ export const getHsmImage = operation('GetHsmImage', {
     const image = images.newestOf(cluster.id);
     const KeyIds = offset === 0 ? await clusterBackups.keysSince(cluster, undefined) : [];
     if (image === undefined) {
-      const Problem = images.whyNotBackedUp(cluster) ?? 'No HSM has been unlocked since the backup began.';
+      const Problem = images.whyNotBackedUp(cluster) ?? 'No image of it has been made yet.';
       return { KeyIds, NewerKeyIds: KeyIds, Problem };
     }
     const { target = 'server', recipient } = image.remote ?? {};

@@ -29,14 +29,20 @@ const TRIES = 64;
 export async function allocateAddress(
   hsmId: string,
   wanted: string | undefined,
-  { machine, options: { added } }: HostClient,
-  { rows, network }: CloudHsm,
+  { machine, machineId, options: { added } }: HostClient,
+  { rows, network, clusters }: CloudHsm,
 ): Promise<AllocatedAddress> {
   const isRemote = machine !== undefined;
   const portAt = (index: number) =>
     added ? `:${added.port + 1 + index}/${added.id}` : `:${network.port + index}`;
+  // An HSM that was given up while its machine was cut off may still run there, and listen on its port.
+  const abandoned = new Set<string>();
+  for await (const { value } of isRemote ? clusters.everywhere() : [])
+    for (const hsm of value.lost ?? [])
+      if (hsm.givenUp !== undefined && locationOf(value, hsm).machine === machineId)
+        abandoned.add(hsm.address);
   const isFree = async (address: string): Promise<boolean> =>
-    (await rows.get(hsmsByAddress, address)) === undefined;
+    !abandoned.has(address) && (await rows.get(hsmsByAddress, address)) === undefined;
   if (wanted !== undefined) {
     if (isRemote) throw invalidRequest('The HSMs have the address of their machine: leave IpAddress out.');
     const ours = wanted.startsWith(`${network.prefix}.`) && isHost(wanted);
