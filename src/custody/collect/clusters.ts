@@ -301,6 +301,7 @@ export class Clusters implements HsmFacts {
           user,
           isUnlocked: !CLOSED.includes(state),
           ...(hsm.deletedIn === 'unattended' && { sealOpens: true }),
+          ...(hsm.givenUp !== undefined && { wasGivenUp: true }),
         },
       ];
     });
