@@ -228,7 +228,7 @@ test('a rewrapped object stays in doubt for the holders of its earlier key', asy
   await run('lockholm key-store disconnect NEW_STORE');
   assert.equal((await ask('operator', 's3://moved/a')).Level, 'only-through');
   assert.equal(
-    await follow('operator', 's3://moved/rewrapped', /rekey/, /storage erase|backup delete/),
+    await follow('operator', 's3://moved/rewrapped', /Copy the data/, /storage erase|backup delete/),
     'for-ever, then not-known',
   );
 });
