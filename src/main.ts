@@ -68,7 +68,7 @@ const commands = new Map<string, Register>([
           const settings = serverSettingsFor(given);
           const file = () => findSettingsFile(given.config);
           if (settings.data !== IN_MEMORY) return serve(settings, () => serverSettingsFor(given), file);
-          const { inTemporaryFolder } = await import('./server/temporary-folder.ts');
+          const { inTemporaryFolder } = await import('./server/temporary-data.ts');
           return inTemporaryFolder((data) => {
             const read = () => serverSettingsFor({ ...given, data });
             return serve(read(), read, file);

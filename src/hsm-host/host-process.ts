@@ -11,6 +11,7 @@ import type { SealKeys } from '../engine/seal/document.ts';
 import { hostSecretOf } from '../engine/seal/host-secret.ts';
 import type { BackoffOptions } from '../platform/processes/backoff.ts';
 import { Child } from '../platform/processes/child.ts';
+import { childEnvironment } from '../platform/processes/environment.ts';
 import { killHung, type Liveness } from '../platform/processes/liveness.ts';
 import { makePair } from '../platform/processes/socket-pair.ts';
 import type { Log } from '../wire/process-log.ts';
@@ -158,14 +159,11 @@ export class HostProcess {
   }
 }
 
-const { NODE_COMPILE_CACHE } = process.env;
-
 function startHost({ data, machine }: HostProcessOptions) {
   return spawn(process.execPath, ['--disable-sigusr1', MAIN, data], {
     env: {
-      TZ: 'UTC',
+      ...childEnvironment(),
       ...(machine !== undefined && { MACHINE: JSON.stringify(machine) }),
-      ...(NODE_COMPILE_CACHE !== undefined && { NODE_COMPILE_CACHE }),
     },
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
   });

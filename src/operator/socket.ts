@@ -3,18 +3,16 @@
  * docs/internals/decisions/subsystems.md#the-operators-service. Only the server's user and root may open it.
  */
 import { chmod, lstat, mkdtemp, rename, rm, stat } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { readFileIfExists, replaceFileDurably } from '../platform/files/durable-file.ts';
+import { findTemporaryFolder, MAX_SOCKET_PATH } from '../platform/files/temporary-folder.ts';
 
-/** sizeof(sun_path) - 1 on Linux and macOS. */
-const MAX_PATH = process.platform === 'darwin' ? 103 : 107;
 const SOCKET = 'operator.sock';
 /** If the data folder's path is too long for a socket, this file in it points to the socket: `{"socket": "<path>"}`. */
 const POINTER = 'operator.json';
 const OTHERS = 0o077;
 
-const fits = (path: string): boolean => Buffer.byteLength(path) <= MAX_PATH;
+const fits = (path: string): boolean => Buffer.byteLength(path) <= MAX_SOCKET_PATH;
 
 /**
  * Creates the socket with `listen` in a private folder, restricts its mode, and only then moves it into place,
@@ -59,9 +57,7 @@ async function privateFolder(data: string): Promise<string> {
   const earlier = await readPointer(data);
   const uid = (await stat(data)).uid;
   if (earlier !== undefined && (await isPrivate(dirname(earlier), uid))) return dirname(earlier);
-  const folder = await mkdtemp(
-    join(fits(join(tmpdir(), 'lockholm-XXXXXX', SOCKET)) ? tmpdir() : '/tmp', 'lockholm-'),
-  );
+  const folder = await mkdtemp(join(findTemporaryFolder(`lockholm-XXXXXX/${SOCKET}`), 'lockholm-'));
   await replaceFileDurably(
     join(data, POINTER),
     `${JSON.stringify({ socket: join(folder, SOCKET) })}\n`,

@@ -13,6 +13,7 @@ import { hsmsPath } from '../hsm-host/files.ts';
 import { readPresharedKey } from '../hsm-host/preshared-key.ts';
 import { journalPath, nextSealPath, nodePath, storePath } from '../platform/files/data-files.ts';
 import { checkFolderAccess, DataFolderError, hasMarkerFile } from '../platform/files/data-folder.ts';
+import { findTemporaryFolder } from '../platform/files/temporary-folder.ts';
 import { requireSealFolder } from '../seal/supervisor/create.ts';
 import { requireUnusedSeal } from '../seal/supervisor/owner.ts';
 import { remoteHsmHosts } from '../settings/hsm-hosts.ts';
@@ -22,6 +23,7 @@ import { explainListenError, listenOn } from './endpoint.ts';
 
 /** Runs the checks that only read. Rejects with advice for the operator. */
 export async function checkEveryStart(settings: Settings): Promise<void> {
+  findTemporaryFolder();
   if (settings.init !== null) await checkInit(settings.init);
   if (settings.store !== null) checkNodeStart(settings);
   await refuseEarlierFolder(settings.data);

@@ -18,6 +18,7 @@ import { nextSealPath } from '../platform/files/data-files.ts';
 import { DataFolderError, openDataFolder } from '../platform/files/data-folder.ts';
 import { withDiskSpace } from '../platform/files/disk-space.ts';
 import { lockholmVersion } from '../platform/files/version.ts';
+import { childEnvironment } from '../platform/processes/environment.ts';
 import { createSeal } from '../seal/supervisor/create.ts';
 import { recordSealUser } from '../seal/supervisor/owner.ts';
 import { ServerSeal } from '../seal/supervisor/server-seal.ts';
@@ -32,12 +33,11 @@ import type { Addresses } from './ipc.ts';
 import { type NodePlace, placeNodes, superviseNodes } from './local-nodes.ts';
 import { checkEveryStart, checkFirstStart, holdsData, requireWholeFolder } from './preflight.ts';
 
-const { NODE_COMPILE_CACHE, NODE_EXTRA_CA_CERTS } = process.env;
+const { NODE_EXTRA_CA_CERTS } = process.env;
 const frontEnvironment = {
-  TZ: 'UTC',
+  ...childEnvironment(),
   // Each disk write blocks one thread. With the default of four, writes of different objects would queue.
   UV_THREADPOOL_SIZE: '16',
-  ...(NODE_COMPILE_CACHE !== undefined && { NODE_COMPILE_CACHE }),
   // The front fetches keys from OpenID Connect issuers, whose certificates may come from the operator's own CA.
   ...(NODE_EXTRA_CA_CERTS !== undefined && { NODE_EXTRA_CA_CERTS }),
 };

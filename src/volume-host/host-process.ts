@@ -5,6 +5,7 @@ import { messageOf } from '../core/errors.ts';
 import { programFile } from '../core/program-file.ts';
 import type { BackoffOptions } from '../platform/processes/backoff.ts';
 import { Child } from '../platform/processes/child.ts';
+import { childEnvironment } from '../platform/processes/environment.ts';
 import { killHung, type Liveness } from '../platform/processes/liveness.ts';
 import { makePair } from '../platform/processes/socket-pair.ts';
 import type { Log } from '../wire/process-log.ts';
@@ -105,18 +106,13 @@ export class VolumeProcess {
 }
 
 function spawnHost({ data, listen }: VolumeProcessOptions, lastExit: number | null) {
-  const { NODE_COMPILE_CACHE } = process.env;
   const flags = ['--disable-sigusr1', '--expose-gc'];
   return spawn(
     process.execPath,
     [...flags, programFile('volume-host/main'), data, listen.host, `${listen.port}`, `${lastExit}`],
     {
       // Each pool that is being synced occupies a thread.
-      env: {
-        TZ: 'UTC',
-        UV_THREADPOOL_SIZE: '32',
-        ...(NODE_COMPILE_CACHE !== undefined && { NODE_COMPILE_CACHE }),
-      },
+      env: { ...childEnvironment(), UV_THREADPOOL_SIZE: '32' },
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
     },
   );

@@ -71,6 +71,12 @@ const rules: readonly Rule[] = [
     catches: ['Math.random()'],
   },
   {
+    name: 'temporary folders come from platform/files/temporary-folder.ts, which finds one under a read-only root',
+    pattern: /\btmpdir\b/,
+    allowed: [],
+    catches: ['tmpdir()'],
+  },
+  {
     name: 'periodic work uses core/repeat.ts',
     pattern: /\bsetInterval\b/,
     allowed: ['core/repeat.ts'],

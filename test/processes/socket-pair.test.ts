@@ -42,6 +42,17 @@ test('a temporary folder with a long name works', async () => {
   }
 });
 
+test('a temporary folder that cannot be written is named', async () => {
+  const temporary = process.env.TMPDIR;
+  process.env.TMPDIR = '/no-such-folder';
+  try {
+    await assert.rejects(makePair(), /TMPDIR names \/no-such-folder, which is not a writable folder/);
+  } finally {
+    if (temporary === undefined) delete process.env.TMPDIR;
+    else process.env.TMPDIR = temporary;
+  }
+});
+
 test('sending many sockets to a child leaks no listeners', async () => {
   const child = spawn(process.execPath, ['-e', 'process.on("message", (_, socket) => socket.destroy())'], {
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],

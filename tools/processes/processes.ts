@@ -25,7 +25,7 @@ export interface Process {
 export const processes: readonly Process[] = [
   {
     name: 'supervisor (`lockholm serve`)',
-    entries: ['main.ts', 'cli/serve.ts', 'server/serve.ts', 'server/check.ts', 'server/temporary-folder.ts'],
+    entries: ['main.ts', 'cli/serve.ts', 'server/serve.ts', 'server/check.ts', 'server/temporary-data.ts'],
     secrets:
       'The root key and what is derived from it: the host secrets of HSMs and the backup key. The keys of slots, the shares of custodians, ' +
       'the settings, the pre-shared keys of hosts, and the secrets in init files. It loads the services to check those files.',

@@ -19,6 +19,8 @@ import { schemaProblems } from '../../core/schema.ts';
 import { InitError } from './error.ts';
 import { type InitDocument, initSchema, itemsOf, sections } from './schema.ts';
 
+const FILE_NAME = /\.(?:ya?ml|json)$/;
+
 export type InitPath = readonly (string | number)[];
 
 /** One document of a file. */
@@ -42,7 +44,9 @@ export function readInit(path: string): readonly InitPart[] {
 function filesOf(path: string): readonly string[] {
   try {
     if (!statSync(path).isDirectory()) return [path];
-    const names = readdirSync(path).filter((name) => /\.(?:ya?ml|json)$/.test(name));
+    const names = readdirSync(path).filter((name) => FILE_NAME.test(name));
+    if (names.length === 0 && FILE_NAME.test(path))
+      throw new Error('it is an empty folder, which Docker mounts in place of a file that the host lacks');
     return names.sort().map((name) => join(path, name));
   } catch (error) {
     throw unreadable(path, error);

@@ -5,17 +5,15 @@
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createConnection, createServer, type Socket } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { findTemporaryFolder } from '../files/temporary-folder.ts';
 
-/** sizeof(sun_path) - 1. */
-const MAX_PATH = 107;
 const SOCKET = 'pair';
 
 /** Resolves with two connected sockets. Both are paused, so that no early data is lost. */
 export async function makePair(): Promise<readonly [Socket, Socket]> {
   // mkdtemp creates the folder with mode 0700.
-  const folder = mkdtempSync(join(shortTemporaryFolder(), 'lockholm-'));
+  const folder = mkdtempSync(join(findTemporaryFolder(`lockholm-XXXXXX/${SOCKET}`), 'lockholm-'));
   const server = createServer({ pauseOnConnect: true });
   try {
     const path = join(folder, SOCKET);
@@ -30,10 +28,4 @@ export async function makePair(): Promise<readonly [Socket, Socket]> {
     server.close();
     rmSync(folder, { recursive: true, force: true });
   }
-}
-
-/** A long TMPDIR would make the path of the socket too long. */
-function shortTemporaryFolder(): string {
-  const longest = join(tmpdir(), 'lockholm-XXXXXX', SOCKET);
-  return Buffer.byteLength(longest) <= MAX_PATH ? tmpdir() : '/tmp';
 }

@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs';
+import { accessSync, constants, existsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { encodeDocument } from '../../engine/seal/document.ts';
 import { checkSealFolder, createSealFile } from '../../engine/seal/file.ts';
@@ -19,4 +19,14 @@ export function requireSealFolder(seal: string): void {
   checkSealFolder(dirname(seal));
   if (!existsSync(dirname(seal)))
     throw new Error(`The folder ${dirname(seal)} for the seal does not exist: create it, or mount its disk.`);
+  try {
+    accessSync(dirname(seal), constants.W_OK | constants.X_OK);
+  } catch (cause) {
+    const isReadOnly = (cause as NodeJS.ErrnoException).code === 'EROFS';
+    throw new Error(
+      `The seal cannot be created, because the folder ${dirname(seal)} ` +
+        (isReadOnly ? 'is on a read-only file system.' : `is not writable by user ${process.getuid?.()}.`),
+      { cause },
+    );
+  }
 }

@@ -3,11 +3,10 @@
  * commits do not wait for a disk, and otherwise in the system's temporary folder.
  */
 import { accessSync, constants, mkdtempSync, readdirSync, rmSync, statfsSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { RunningServer } from '../cli/serve.ts';
+import { findTemporaryFolder, SHARED_MEMORY } from '../platform/files/temporary-folder.ts';
 
-const SHARED_MEMORY = '/dev/shm';
 /** The free bytes required in /dev/shm. Containers often have only 64 MiB there, too little for objects. */
 const MIN_FREE_BYTES = 1024 ** 3;
 const NAME = /^lockholm-run-([0-9]+)-/;
@@ -16,7 +15,7 @@ const NAME = /^lockholm-run-([0-9]+)-/;
 export async function inTemporaryFolder(
   serve: (data: string) => Promise<RunningServer>,
 ): Promise<RunningServer> {
-  const parent = hasFreeSpace(SHARED_MEMORY) ? SHARED_MEMORY : tmpdir();
+  const parent = hasFreeSpace(SHARED_MEMORY) ? SHARED_MEMORY : findTemporaryFolder();
   removeAbandoned(parent);
   const folder = mkdtempSync(join(parent, `lockholm-run-${process.pid}-`));
   const remove = (): void => rmSync(folder, { recursive: true, force: true });
