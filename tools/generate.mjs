@@ -18,6 +18,7 @@ const parts = [
   'tools',
   'docs',
   'schemas',
+  'packaging',
 ];
 
 const generators = (root) =>

@@ -53,10 +53,14 @@ jobs:
           cd "$RUNNER_TEMP/second"
           TZ=Asia/Tokyo npm run package
           diff release/SHA256SUMS "$GITHUB_WORKSPACE/release/SHA256SUMS"
-      - name: Build the image, and check that its server starts
+      - name: Build the image, and check that it holds the package and that its server starts
         run: |
           docker build -f Containerfile -t lockholm --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" .
-          docker run --detach --name server -e LOCKHOLM_DEV_OPEN=1 lockholm
+          docker run --detach --name server --read-only -e LOCKHOLM_DEV_OPEN=1 lockholm
+          docker cp server:/opt/lockholm "$RUNNER_TEMP/in-image"
+          mkdir "$RUNNER_TEMP/in-package"
+          tar -xzf release/lockholm-*-linux-x64.tgz -C "$RUNNER_TEMP/in-package" --strip-components 1
+          diff --recursive "$RUNNER_TEMP/in-package" "$RUNNER_TEMP/in-image"
           docker exec server lockholm admin wait --timeout 60
           docker save --output image.tar lockholm
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0

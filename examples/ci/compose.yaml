@@ -1,10 +1,7 @@
 # docker compose up --wait
 services:
   lockholm:
-    build:
-      # The clone of Lockholm. Or name your own image: image: registry.example.com/lockholm:0.3.0
-      context: ../..
-      dockerfile: Containerfile
+    image: registry.example.com/lockholm:0.3.0
     environment:
       LOCKHOLM_DEV_OPEN: "1"
       LOCKHOLM_INIT: /init.yaml

@@ -21,6 +21,8 @@ interface Source {
   readonly command: string;
   /** Its package in conda-forge, which needs no root to install. */
   readonly conda?: string;
+  /** Its Debian package, which is unpacked into the cache, because installing it would start a service. */
+  readonly debian?: string;
   /** Its Go package and version, which `go install` builds. */
   readonly go?: string;
   /** Its Python requirements. They are installed in a virtual environment of their own, named after the program. */
@@ -46,13 +48,18 @@ const sources = {
   bash: { command: 'apt-get install bash', conda: 'bash' },
   certutil: { command: 'apt-get install libnss3-tools' },
   chromium: { command: 'apt-get install chromium' },
+  'cni-plugins': { command: 'apt-get install containernetworking-plugins', file: '/usr/lib/cni/bridge' },
+  containerd: { command: 'use Debian, then npm run test:platforms', debian: 'containerd' },
+  coredns: { command: 'install micromamba, then npm run test:platforms', conda: 'coredns' },
   curl: { command: 'apt-get install curl', conda: 'curl' },
   'docker-compose': {
-    command: 'install micromamba, then npm run test:system',
-    conda: 'docker-compose',
+    command: 'install micromamba, then npm run test:platforms',
+    conda: 'docker-compose=5.5',
     accepts: (file) => `${spawnSync(file, ['config', '--help']).stdout}`.includes('--format'),
   },
+  dockerd: { command: 'use Debian, then npm run test:platforms', debian: 'docker.io' },
   e2fsck: { command: 'apt-get install e2fsprogs' },
+  etcd: { command: 'install micromamba, then npm run test:platforms', conda: 'etcd' },
   fio: { command: 'apt-get install fio' },
   git: { command: 'apt-get install git', conda: 'git' },
   haproxy: { command: 'apt-get install haproxy', file: '/usr/sbin/haproxy' },
@@ -63,10 +70,17 @@ const sources = {
     conda: 'go-nocgo>=1.24',
     accepts: (file) => Number(/go1\.(\d+)/.exec(`${spawnSync(file, ['version']).stdout}`)?.[1]) >= 21,
   },
+  iptables: { command: 'apt-get install iptables iproute2' },
+  'kube-apiserver': {
+    command: 'install micromamba, then npm run test:platforms',
+    conda: 'kubernetes-server=1.34',
+  },
+  kubectl: { command: 'install micromamba, then npm run test:platforms', conda: 'kubernetes-client=1.34' },
   litewitness: {
     command: 'install Go, then npm run test:system',
     go: 'filippo.io/torchwood/cmd/litewitness@v0.6.1',
   },
+  micromamba: { command: 'install micromamba' },
   moto: {
     command: 'apt-get install python3 python3-venv, then npm run test:system',
     requirements: 'test/custody/aws/requirements.txt',
@@ -86,6 +100,7 @@ const sources = {
     file: '/usr/share/doc/libengine-pkcs11-openssl',
   },
   'pkcs11-tool': { command: 'apt-get install opensc' },
+  podman: { command: 'apt-get install podman buildah runc' },
   postgres: { command: 'apt-get install postgresql', file: join(postgresFolder(), 'postgres') },
   perl: { command: 'apt-get install perl-base' },
   prlimit: { command: 'apt-get install util-linux' },
@@ -114,6 +129,10 @@ const sources = {
   'terraform-provider-aws': {
     command: 'install micromamba, then npm run test:system',
     conda: 'terraform-provider-aws=6.46.0',
+  },
+  testcontainers: {
+    command: 'apt-get install python3 python3-venv, then npm run test:platforms',
+    requirements: 'test/platforms/containers/requirements.txt',
   },
   tpm2_hmac: { command: 'apt-get install tpm2-tools libtss2-tcti-swtpm0' },
   unshare: { command: 'apt-get install util-linux' },
@@ -165,11 +184,12 @@ export const findProgram = (name: Program): string | undefined =>
 const isOnPath = (name: string, accepts?: Source['accepts']): boolean =>
   findOnPath(name, accepts) !== undefined;
 
-function provide(name: string, { conda, go, file, requirements, accepts }: Source): boolean {
+function provide(name: string, { conda, debian, go, file, requirements, accepts }: Source): boolean {
   if (requirements !== undefined) return installFromPip(name, requirements);
   if (file !== undefined) return existsSync(file);
   if (!isOnPath(name, accepts) && conda !== undefined && isOnPath('micromamba'))
     installFromConda(name, conda);
+  if (debian !== undefined && !isOnPath(name) && isOnPath('apt-get')) unpackFromDebian(name, debian);
   if (go !== undefined && !isOnPath(name) && provide('go', sources.go)) installFromGo(name, go);
   return isOnPath(name, accepts);
 }
@@ -198,6 +218,23 @@ function installFromConda(name: string, conda: string): void {
   const [versioned] = globSync(`**/${name}_v*`, { cwd: prefix });
   symlinkSync(join(prefix, versioned ?? join('bin', name)), join(folder, name));
   renameSync(join(folder, name), join(installed, name));
+}
+
+/** Publishes only the named program. `putFirstOnPath` adds the others of its package. */
+function unpackFromDebian(name: string, debian: string): void {
+  mkdirSync(installed, { recursive: true });
+  const folder = mkdtempSync(join(cache, `${name}-`));
+  const apt = 'apt-get -qq -o Dir::State::Lists="$PWD/lists" -o Dir::Cache="$PWD" -o APT::Sandbox::User=root';
+  const script = `mkdir -p lists/partial bin; ${apt} update; ${apt} download ${debian}; dpkg-deb -x *.deb .
+    mv usr/*bin/* bin; rm -r lists usr *.deb; ln -s "$PWD/bin/${name}" .`;
+  if (spawnSync('sh', ['-ec', script], { cwd: folder, stdio: ['ignore', 'ignore', 'inherit'] }).status === 0)
+    renameSync(join(folder, name), join(installed, name));
+  else rmSync(folder, { recursive: true });
+}
+
+/** Puts a program's folder first on the PATH, for the programs that come with it and must have the same version. */
+export function putFirstOnPath(name: Program): void {
+  process.env.PATH = [dirname(realpathSync(findProgram(name) ?? name)), ...searchPath()].join(delimiter);
 }
 
 /** Returns the path of a program in the virtual environment of a Python package. */

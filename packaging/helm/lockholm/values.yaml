@@ -22,12 +22,14 @@ tls:
   # Set this instead only if a service mesh encrypts the traffic: calls carry keys and plaintext.
   insecurePlainHttp: false
 
-# Further settings by their names, such as `objects: s3://bucket/prefix`.
+# Further settings by their names. S3 needs `objects`, and volumes need `volume-host`, because pods keep nothing on disk.
 settings: {}
 # The content of files in /etc/lockholm by their names, for settings such as `facts` and `init`.
 files: {}
 # Further Secrets, each mounted at /secrets/extra/NAME, for settings such as `objects-credentials`.
 extraSecrets: []
+# Whether Helm refuses to install while a Secret or one of its keys is missing. Turn it off if they are created later.
+checkSecrets: true
 
 shutdown:
   # Seconds for which a terminating pod still accepts connections, while the Service stops sending them.

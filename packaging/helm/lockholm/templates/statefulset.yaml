@@ -1,9 +1,5 @@
-{{- $settings := include "lockholm.settings" . | fromYaml }}
-{{- range $name, $_ := .Values.settings }}
-{{- if hasKey $settings $name }}
-{{- fail (printf "settings.%s is set by the chart" $name) }}
-{{- end }}
-{{- end -}}
+{{- include "lockholm.check" . }}
+{{- $settings := include "lockholm.settings" . | fromYaml -}}
 # Nodes keep nothing on disk. They need stable names, because the custody report lists every host that ran one.
 apiVersion: apps/v1
 kind: StatefulSet
@@ -59,6 +55,8 @@ spec:
               install -d -m 700 /run/lockholm/private
               install -m 600 /secrets/seal/* /run/lockholm/private
               exec lockholm serve
+          # `kubectl describe pod` then shows why a start was refused.
+          terminationMessagePolicy: FallbackToLogsOnError
           env:
             {{- range $name, $value := merge $settings .Values.settings (dict "console-listen" "off") }}
             - name: LOCKHOLM_{{ $name | upper | replace "-" "_" }}
