@@ -26,6 +26,7 @@ import { attempt, eventually, shell } from './containers/shell.ts';
 await requireNamespaces();
 await requirePrograms(
   'podman',
+  'mmdebstrap',
   'micromamba',
   'containerd',
   'dockerd',
