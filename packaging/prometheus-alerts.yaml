@@ -195,7 +195,8 @@ groups:
         annotations:
           summary: The volume host does not answer, or cannot read or write volumes.
           description: "`lockholm status` shows the cause. If the disk is full, enlarge it or have tenants delete snapshots;
-            writes then resume. After an I/O error, repair the disk and restart the server."
+            writes then resume. After an I/O error, repair the disk and restart the server. If a separate host is lost
+            for good, run `lockholm volume give-up-host`."
       - alert: LockholmVolumeNotServed
         expr: lockholm_problem{kind="VolumeNotServed"} == 1
         for: 5m
@@ -326,6 +327,15 @@ groups:
           summary: An HSM is locked, halted, erased, unreachable, out of disk space or without its device.
           description: Its cluster works as long as another HSM is active. `lockholm status` shows the cause and the command that
             fixes it.
+      - alert: LockholmClusterNotBackedUp
+        expr: lockholm_problem{kind="ClusterNotBackedUp"} == 1
+        for: 60m
+        labels:
+          severity: warning
+        annotations:
+          summary: The keys of an HSM cluster on another machine reach no backup, so they are lost with that machine.
+          description: "`lockholm status` shows the cause, and what the owner of that machine must do. If that is a tenant, inform
+            it."
       - alert: LockholmClusterCertificateExpiring
         expr: lockholm_problem{kind="ClusterCertificateExpiring"} == 1
         for: 10m

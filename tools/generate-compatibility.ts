@@ -281,8 +281,8 @@ ${lines.join('\n')}
 - A cluster's tag \`lockholm:secrets-on\` [informs the custody report](../use/custom-key-store.md#where-the-secrets-are), and cannot be removed.
 - A second HSM can be created only once the cluster is ACTIVE. In attended mode it stays CREATE_IN_PROGRESS until an
   administrator approves it. An HSM restored from a backup stays in that state until it is unlocked.
-- If the last HSM of an active cluster is locked or halted, it cannot be backed up. It is then deleted only if the
-  cluster has the tag \`discard-hsm\` with the HSM's id.
+- If the last HSM of an active cluster is locked or halted, it cannot be backed up. \`DeleteHsm\` then refuses it, and so it does one
+  whose machine is lost. \`lockholm hsm give-up\` removes either.
 - A cluster that loses its only HSM before activation returns to UNINITIALIZED.
 - There is no Resource Access Manager, so \`Shared\` lists the backups that \`PutResourcePolicy\` shared. A policy can have only
   the actions \`cloudhsm:CreateCluster\` and \`cloudhsm:DescribeBackups\`. A backup of a cluster with a device cannot be shared.
@@ -351,7 +351,7 @@ signed by their SHA-256, unsigned (\`UNSIGNED-PAYLOAD\`), or in chunks
   (\`PutBucketLogging\` and so on), unless a request only switches them off.
 - CORS: an answer has \`Vary: Origin\` only if the request has an origin, as on AWS.
 - SSE-C needs HTTPS, as on AWS, unless the server runs with \`--s3-customer-keys http\`.
-- DSSE-KMS: the inner layer is under the KMS key, the outer one under the S3 root of the account.
+- DSSE-KMS: the inner layer is under the KMS key, the outer one under the account's default S3 key.
 - Under bucket keys the encryption context has the ARN of the bucket, as on AWS; each object still calls KMS.
 - AWS accepts SSE-KMS only over TLS. Lockholm also accepts it over plain HTTP, which is its default on 127.0.0.1.
 - Headers and \`x-amz-meta-\` of an object are encrypted on the disk; AWS keeps metadata in clear.

@@ -26,6 +26,7 @@ import type { Settings } from '../settings/settings.ts';
 import type { StartContext } from '../settings/start-context.ts';
 import type { VolumeClient } from '../volume-host/client.ts';
 import { BackupError, isUnprovenSuccessor, OutdatedError, ReplacedError } from './errors.ts';
+import { imageRepository } from './image-repository.ts';
 import type { NodeCommits } from './nodes/node-commits.ts';
 import { PROGRESS_ROW, progressTable } from './nodes/records.ts';
 import { SharedBackup } from './nodes/shared-backup.ts';
@@ -37,6 +38,7 @@ import { CleanStop } from './stop/clean-stop.ts';
 import type { HandOver } from './stop/hand-over.ts';
 import { runHandOvers } from './stop/run-hand-overs.ts';
 import { Captures } from './volumes/captures.ts';
+import { fillReplacementHosts } from './volumes/replacement-host.ts';
 import type { Backup } from './write/backup.ts';
 import { CommitTracker } from './write/commit-tracker.ts';
 import { ContinuousBackup } from './write/continuous.ts';
@@ -118,6 +120,7 @@ export async function bindBackup(front: BackupStart) {
     clusters: {
       take: (known, renew, save) =>
         clusters.take(known, renew, save, handOver.isPaused || tracker?.hasUnsavedHsmKeys),
+      takeRemote: (known, save) => clusters.takeRemote(known, save),
     },
     captures: new Captures({ data, rows, clock, log, host: volumeHost, signal: stopping.signal, mayRemove }),
     tiles: front.tree.tiles,
@@ -176,6 +179,8 @@ export async function bindBackup(front: BackupStart) {
     return shared;
   }
   const continuous = path === null ? undefined : await track(path);
+  if (continuous)
+    clusters.useRepository(imageRepository(continuous, () => live.current.backupOutage === 'refuse'));
   retention.backupNeeds = () => (continuous ? (continuous.state.newest?.segment ?? 0) : Infinity);
   closing.defer(() => continuous?.stop());
   closing.defer(() => stopping.abort(new Error('the server stopped')));
@@ -239,6 +244,15 @@ export async function bindBackup(front: BackupStart) {
     path,
     continuous,
     lone,
+    volumeHost,
+    /** The leader's work, which MUST NOT begin before the server is promoted. */
+    fillReplacementHosts: fillReplacementHosts({
+      rows,
+      log,
+      events,
+      volumeHost,
+      place: path === null ? undefined : { path, bucket },
+    }),
     loneBounds: () => live.current,
     suspension,
     live,

@@ -5,9 +5,11 @@
 
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import type { HostFolder } from '../cli/hsm/machine/backup-target.ts';
 import type { ServedHsms } from '../cli/hsm-host.ts';
 import type { Stopped } from '../cli/serve.ts';
 import { createSealFile, loadSeal, openByFile } from '../engine/seal/file.ts';
+import { type BackupTarget, readBackupTarget, writeBackupTarget } from '../hsm-host/backup-target.ts';
 import { hsmsPath } from '../hsm-host/files.ts';
 import { HostProcess } from '../hsm-host/host-process.ts';
 import { LastCommit } from '../hsm-host/last-commit.ts';
@@ -16,6 +18,7 @@ import { ServerListener } from '../hsm-host/server-listener.ts';
 import { lockDataFolder } from '../platform/database/data-lock.ts';
 import { lastCommitPath, storePath } from '../platform/files/data-files.ts';
 import { DataFolderError, openDataFolder } from '../platform/files/data-folder.ts';
+import { readFileIfExists } from '../platform/files/durable-file.ts';
 import { lockholmVersion } from '../platform/files/version.ts';
 import { defaultBackoff } from '../platform/processes/backoff.ts';
 import type { Settings } from '../settings/settings.ts';
@@ -25,9 +28,20 @@ import { ensureMachineId } from './machine-id.ts';
 
 const log = createLog('hsm-machine');
 
+const hostIdPath = (data: string): string => join(data, 'hsm-host-id');
+
+/** Reads what the data folder records, if it exists. */
+export const inspectHostFolder = async (data: string): Promise<HostFolder> => ({
+  data,
+  hostId: (await readFileIfExists(hostIdPath(data)))?.trim(),
+  hasHadHsms: existsSync(hsmsPath(data)),
+  backupTarget: await readBackupTarget(data),
+});
+
 /** Prepares and locks the data folder, then listens for a server. On failure it rejects without starting any HSM. */
 export async function serveHsms(
   settings: Pick<Settings, 'data' | 'seal' | 'listen' | 'devices'>,
+  backupTarget: BackupTarget,
 ): Promise<ServedHsms> {
   const { path: data } = await openDataFolder(settings.data);
   if (existsSync(storePath(data)))
@@ -40,14 +54,15 @@ export async function serveHsms(
   if (!existsSync(hsmsPath(data)) && !existsSync(settings.seal)) createSealFile(settings.seal);
   const sealKeys = () => openByFile(loadSeal(settings.seal).seal);
   sealKeys();
-  const id = await ensureMachineId(join(data, 'hsm-host-id'));
+  const id = await ensureMachineId(hostIdPath(data));
+  await writeBackupTarget(data, backupTarget);
   if (!existsSync(keyFile)) await createPresharedKey(keyFile);
 
   const { promise: stopped, resolve } = Promise.withResolvers<Stopped>();
   const host: HostProcess = new HostProcess({
     data,
     sealKeys,
-    machine: { id, address: settings.listen.host, devices: settings.devices },
+    machine: { id, address: settings.listen.host, devices: settings.devices, backupTarget },
     onPair: (pair) => listener.join(pair),
     onFatal: (refusal) => void stop({ exitCode: 1, refusal }),
     log,

@@ -13,7 +13,11 @@ const dollars = new Intl.NumberFormat('en', {
   trailingZeroDisplay: 'stripIfInteger',
 });
 
-export const PRICES = 'The fees are what AWS would charge for each way. Your own hardware costs extra.';
+export const PRICES = 'Lockholm charges nothing. The prices are what AWS would charge each month.';
+
+/** AWS sells nothing like the last way. */
+const priceOf = ({ Id, MonthlyCents }: EncryptionWay): string =>
+  Id === 'own-server' ? '' : `${dollars.format(MonthlyCents / 100)} on AWS`;
 
 /** The page on which a way begins. The others begin with commands. */
 const starts: Readonly<Partial<Record<WayId, string>>> = {
@@ -59,7 +63,7 @@ export function WayTable({ comparison: { Parties, Ways }, choice }: WayTableProp
           <tr key={way.Id}>
             <th scope="row">
               <strong>{choice ? <WayStart way={way} /> : way.Name}</strong>
-              <Line text={way.About} price={dollars.format(way.MonthlyCents / 100)} />
+              <Line text={way.About} price={priceOf(way)} />
               {!choice && (
                 <RowVerdicts
                   all={way.Ratings.map((rating, i) => ({ ...rating, Name: Parties[i]?.Name ?? '' }))}

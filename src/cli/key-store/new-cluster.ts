@@ -2,7 +2,6 @@
 
 import { existsSync } from 'node:fs';
 import { readFile, rename } from 'node:fs/promises';
-import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { DEVICE_TAG } from '../../core/device-tag.ts';
 import { assertDefined } from '../../core/ids.ts';
@@ -13,7 +12,7 @@ import { certifyCluster } from '../../hsm/client/one-time-ca.ts';
 import { randomPassword } from '../../hsm/client/password.ts';
 import { publicKeyOfCode } from '../../hsm/client/unlock.ts';
 import { hsmStates, modes } from '../../hsm/protocol/values.ts';
-import { syncFolder } from '../../platform/files/durable-file.ts';
+import { readFileIfExists, syncFolder } from '../../platform/files/durable-file.ts';
 import type { ApiClient } from '../api-client.ts';
 import { Failure } from '../failure.ts';
 import { savePin } from '../hsm/cluster-key/pins.ts';
@@ -29,6 +28,7 @@ import { withAnyHsm } from '../hsm/connect.ts';
 import { sendPin } from '../hsm/device/login.ts';
 import { credentials, login } from '../hsm/login.ts';
 import { joiningIdentity } from '../hsm/member/approve.ts';
+import { defaultSecretsFolder, RECOVERY_KEY_FILE } from '../hsm/recovery-key.ts';
 import { parseAddress, readAnchor } from '../hsm/selection.ts';
 import { printNotice } from '../output.ts';
 import { allPages, showStep } from '../task.ts';
@@ -149,7 +149,7 @@ async function createProfile(
   { api, name, clusterId, options }: Setup,
   { Hsms = [], Certificates }: cloudhsm.Cluster,
 ): Promise<void> {
-  const { hsmsOn: host, secrets = join(homedir(), 'lockholm-secrets') } = options;
+  const { hsmsOn: host, secrets = defaultSecretsFolder() } = options;
   const hsms = Hsms.map((hsm) => addressText(trustedAddress(hsm, host)));
   const secret = (file: string): string => resolve(secrets, clusterId, file);
   const [passwordFile, unlockCodeFile] = [secret('admin-password.txt'), secret('unlock-code.txt')];
@@ -168,6 +168,9 @@ async function createProfile(
   await writePrivateFile(passwordFile, `${randomPassword()}\n`);
   await writePrivateFile(secret('customerCA.crt'), anchor);
   await writePrivateFile(certificatePath(clusterId), certificate);
+  // With the recovery key of this machine, the folder has everything that a restore needs.
+  const recoveryKey = await readFileIfExists(join(defaultSecretsFolder(), RECOVERY_KEY_FILE));
+  if (recoveryKey !== undefined) await writePrivateFile(secret(RECOVERY_KEY_FILE), recoveryKey);
   await saveClusterProfile({
     clusterId,
     keyStore: name,

@@ -64,7 +64,10 @@ export async function tenantSources(
     erasurePending: all.erasurePending,
     isBucketKeyOpen: all.isBucketKeyOpen,
     backups: async () =>
-      (await all.backups()).map(({ hsmImages: _, ...backup }) => ({ ...backup, path: '' })),
+      (await all.backups()).map(({ hsmImages: _, remoteImages: _remote, ...backup }) => ({
+        ...backup,
+        path: '',
+      })),
     declared: declarationsFor(viewer, all.declared),
     declarations: async () =>
       shown.filter((entry, i) => !isDeepStrictEqual(entry, { ...shown[i - 1], from: entry.from })),
@@ -101,7 +104,7 @@ function requireJudgeable({ name, account, under }: FoundSubject, { facts }: Col
   const outsiders = facts.facts.filter((fact) => fact.fact === 'party' && fact.kind === 'other-account');
   if (facts.facts.length > MAX_FACTS || outsiders.length > MAX_OUTSIDERS)
     throw new SubjectError(
-      `${name} involves too many keys or parties: ask about single objects, or ask the operator`,
+      `${name} involves too many keys or people: ask about single objects, or ask the operator`,
     );
 }
 

@@ -92,6 +92,7 @@ const TEXTS = [
   'cluster-aaaaaaaaaaa',
   'backup-aaaaaaaaaaa',
   '10.0.0.0/8',
+  `age1${'a'.repeat(58)}`,
   'a'.repeat(16),
   'a'.repeat(32),
   `${'a'.repeat(16)}/${'a'.repeat(64)}`,

@@ -16,6 +16,7 @@ import { providerIn } from '../../custody/declare-tenant.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { printNotice } from '../../output.ts';
 import type { Stopped } from '../../serve.ts';
+import { ignoreError } from '../../task.ts';
 
 export interface AddOptions extends ProfileOptions {
   readonly listen?: string;
@@ -35,6 +36,12 @@ export interface RunningHost {
   stop(): Promise<void>;
   /** Resolves when all processes have stopped. */
   readonly stopped: Promise<Stopped>;
+}
+
+/** The steps of `--restore` around the addition of the machine. */
+export interface Replacement {
+  giveUp(): Promise<void>;
+  restore(address: string): Promise<string>;
 }
 
 const DEFAULT_PORT = 2220;
@@ -60,10 +67,11 @@ export async function planMachine(options: AddOptions) {
     defaults: isSet
       ? {}
       : { listen: addressText({ host: await addressTowards(hostname), port: DEFAULT_PORT }) },
-    add: (host: RunningHost): Promise<string> =>
-      addMachine(api, host, options).catch(async (error: unknown) => {
+    add: (host: RunningHost, replacement?: Replacement): Promise<string> =>
+      addMachine(api, host, options, replacement).catch(async (error: unknown) => {
         // Existing HSMs must start again even while the server is down, or after the profile's key was replaced.
-        if (host.hasHadHsms) {
+        const isGivenUp = error instanceof ApiFailure && error.code === 'MachineGivenUpException';
+        if (host.hasHadHsms && !isGivenUp && replacement === undefined) {
           if (isOutage(error)) void addLater(api, host, options);
           return unconfirmed(error);
         }
@@ -95,15 +103,23 @@ async function addMachine(
   api: ApiClient,
   host: RunningHost,
   { address, zones, profile, ...answers }: AddOptions,
+  replacement?: Replacement,
 ): Promise<string> {
   const colon = host.address.lastIndexOf(':');
   const named = await resolveName(address ?? host.address.slice(0, colon));
   const Address = ['0.0.0.0', '::'].includes(named) ? await addressTowards(api.endpoint.hostname) : named;
   const Port = Number(host.address.slice(colon + 1));
-  const { MachineId } = await api.call(model, 'AddHsmMachine', {
-    ...{ Address, Port, HostId: host.hostId, Key: host.key.toString('hex') },
-    ...(zones !== undefined && { Zones: zones.split(',') }),
-  });
+  const add = () =>
+    api.call(model, 'AddHsmMachine', {
+      ...{ Address, Port, HostId: host.hostId, Key: host.key.toString('hex') },
+      ...(zones !== undefined && { Zones: zones.split(',') }),
+    });
+  if (replacement !== undefined) {
+    // The lost machine has these zones. Any other refusal, such as of the address, must come before giving it up.
+    await add().catch(ignoreError('ConflictException'));
+    await replacement.giveUp();
+  }
+  const { MachineId } = await add();
   const provider = providerIn(answers);
   if (provider) await api.call(model, 'DeclareHsmMachine', { MachineId, ...provider });
   printNotice(`Waiting for the server to connect to ${addressText({ host: Address, port: Port })}...`);
@@ -115,9 +131,10 @@ async function addMachine(
     );
   }
   const hsmsOn = isOwnAddress(Address) ? [] : ['--hsms-on', Address, '--secrets-on', 'hsms'];
+  const next = `Next, on this machine:\n  ${commandLine({ profile }, 'key-store', 'create', 'my-store', ...hsmsOn)}`;
   return [
-    `The server is connected. Your account's new HSMs run here, on the ports from ${Port + 1}. Next, on this machine:`,
-    `  ${commandLine({ profile }, 'key-store', 'create', 'my-store', ...hsmsOn)}`,
+    `The server is connected. Your account's new HSMs run here, on the ports from ${Port + 1}.`,
+    (await replacement?.restore(Address)) ?? next,
     ...(machine.OnServer
       ? ["This is one of the server's machines, so the custody report counts it as the operator's."]
       : []),

@@ -1,0 +1,15 @@
+import { Failure } from '../failure.ts';
+import { printNotice } from '../output.ts';
+import { ask } from './prompt.ts';
+
+/** Shows what will happen, and asks unless `--yes` was given. Rejects with a Failure if the user does not agree. */
+export async function confirm(
+  effects: readonly string[],
+  question: string,
+  yes: boolean | undefined,
+): Promise<void> {
+  printNotice(effects.join('\n'));
+  if (yes) return;
+  const answer = await ask(`${question} Type yes: `, 'Nothing was changed. To continue, add --yes.');
+  if (answer.trim() !== 'yes') throw new Failure('Nothing was changed.');
+}
