@@ -167,7 +167,7 @@ test('after the loss of database and host, a restore has the same bytes, and fai
   assert.deepEqual(await client.read(0, SECOND.length), SECOND);
 });
 
-test('a host that is given up ends all waiting, is refused with its files, and is replaced from the backup', async () => {
+test('giving up a host ends all waiting, refuses it with its files, and replaces it from the backup', async () => {
   const giveUp = (...flags: string[]) =>
     lockholm(['volume', 'give-up-host', '--data', server.data, ...flags]);
   assert.match((await giveUp('--yes')).stderr, /answers, so it is not lost/);

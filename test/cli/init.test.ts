@@ -108,8 +108,8 @@ test('a system service is told how to write to a new folder', async () => {
   const layout = { ...filesBeside('/etc/lockholm.yaml'), unit: at('unit') };
   writeFileSync(layout.unit, unitText({ layout, settings }));
   assert.deepEqual(commandsForNewFolders({ layout, settings }), []);
-  const commands = commandsForNewFolders({ layout, settings: { ...settings, backup: '/backup' } });
-  assert.match(commands.join(), /^chown -R lockholm: \/backup .*ReadWritePaths/);
+  const commands = commandsForNewFolders({ layout, settings: { ...settings, backup: '/usr/backup' } });
+  assert.match(commands.join(), /^chown -R lockholm: \/usr\/backup .*ReadWritePaths/);
 });
 
 test('a terminal gets questions, and a wrong answer is asked for again', async () => {
@@ -134,13 +134,13 @@ test('a file of answers gives rules for legal orders, and flags override it', as
 test('the unit of a system service keeps its sandbox, and can use its folders and its port', async () => {
   const { settings } = await planOf({
     data: '/d',
-    seal: '/a 100%/seal',
+    seal: '/etc/a 100%/seal',
     backup: '/b',
     'public-url': 'https://k.test',
   });
   assert.match(
     unitText({ settings, layout: filesBeside('/etc/lockholm.yaml') }),
-    /User=lockholm.*ReadWritePaths=-\/d "-\/a 100%%" -\/b\n.*ProtectSystem=strict.*AmbientCapabilities=CAP_NET_BIND/s,
+    /User=lockholm.*ProtectSystem=full\nReadWritePaths="-\/etc\/a 100%%"\n#.*AmbientCapabilities=CAP_NET_BIND/s,
   );
 });
 
@@ -183,6 +183,7 @@ test('doctor reports each defect of a stopped server, with a command', async (t)
   for (const copy of ['safe/seal', 'backup/seal']) copyFileSync(seal, at(copy));
   const { cert, key } = (await openLocalAuthority(data)).issue([]);
   writeFileSync(at('tls.pem'), cert + key);
+  copyFileSync(config, at('safe/lockholm.yaml'));
   const drill = { time: Date.now(), passed: true, repository: backup, seal, unproved: 0 };
   await recordDrill(data, drill);
 
@@ -204,13 +205,14 @@ test('doctor reports each defect of a stopped server, with a command', async (t)
   const ownCertificate = { tls: 'off', tlsCert: 'tls.pem', tlsKey: 'tls.pem' };
   for (const [flags, expected] of [
     [{}, ''],
-    [ownCertificate, ''],
+    // The certificate and its key have no copies in the recovery folder.
+    [ownCertificate, 'recovery recovery'],
     [{ seal: 'backup/seal' }, 'seal'],
     [{ seal: 'used/seal' }, 'settings seal seal-copy'],
     [{ recoveryFolder: '' }, 'seal-copy'],
-    [{ recoveryFolder: 'stick' }, 'seal-copy'],
-    [{ recoveryFolder: 'backup' }, 'seal-copy'],
-    [{ recoveryFolder: 'used' }, 'seal-copy'],
+    [{ recoveryFolder: 'stick' }, 'seal-copy recovery'],
+    [{ recoveryFolder: 'backup' }, 'seal-copy recovery'],
+    [{ recoveryFolder: 'used' }, 'seal-copy recovery'],
     [{ backup: '' }, 'backup drill'],
     [{ backup: 'disk/backup' }, 'settings backup drill'],
     [{ backup: '/dev/shm/no-repository' }, 'settings backup drill'],
@@ -231,7 +233,7 @@ test('doctor reports each defect of a stopped server, with a command', async (t)
   await recordDrill(data, drill);
   t.mock.timers.enable({ apis: ['Date'], now: Date.now() + 400 * DAY_MS });
   assert.equal(await problems(), 'drill');
-  assert.equal(await problems(ownCertificate), 'settings drill tls');
+  assert.equal(await problems(ownCertificate), 'settings recovery recovery drill tls');
 });
 
 test('the rules forbid legal orders unless the operator allows them', async () => {

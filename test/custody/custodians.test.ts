@@ -80,7 +80,7 @@ test('advice does not promise that your own HSMs stop a government that can comp
   ];
   const { level: now, next } = await ask('US government', { declared });
   assert.equal(now, 'for-now');
-  assert.match(next, /^Move this server to your own machine/);
+  assert.match(next, /^Run Lockholm on your own machine/);
 });
 
 test('the report names older backups, delayed notice and overdue reviews', async () => {

@@ -19,6 +19,7 @@ export const withoutTarget: Readonly<Record<string, readonly string[]>> = {
   'The input is an argument, a setting or a file of the person who runs the program.': [
     'cli/account/key-options.ts',
     'cli/audit/trust.ts',
+    'cli/backup/restore.ts#parseInstant',
     'cli/hsm/',
     'cli/id-arguments.ts',
     'cli/key/',

@@ -31,7 +31,7 @@ test('a reboot keeps files, disks and enabled units, and nothing else', async ()
   await client.waitFor(ASK);
 });
 
-test('a disk that has failed gives I/O errors, and works again when it is plugged in anew', async () => {
+test('a disk that has failed gives I/O errors, and works when it is plugged in again', async () => {
   await server.failDisk('/mnt/disk');
   assert.match((await server.attempt('touch /mnt/disk/more')).stderr, /Input\/output error/);
   await server.unmount('/mnt/disk');

@@ -1,11 +1,13 @@
 /** A repository in a folder. Its file system must support hard links, which make `publish` exclusive. */
 
+import type { Stats } from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
-import { constants, link, mkdir, open, readdir, stat, unlink } from 'node:fs/promises';
+import { constants, lchown, link, mkdir, open, readdir, stat, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { messageOf } from '../../core/errors.ts';
 import { TaskQueue } from '../../core/task-queue.ts';
 import { syncFile, syncFolder, writeWhole } from '../../platform/files/durable-file.ts';
+import { actAsOwner } from '../../platform/files/folder-owner.ts';
 import { ignoreMissing, listIfExists } from '../../platform/files/missing-files.ts';
 import { BackupError, damagedFile } from '../errors.ts';
 import type { WritableRepository } from './repository.ts';
@@ -29,11 +31,18 @@ function ignoreExisting(error: NodeJS.ErrnoException): false {
 /** A symbolic link in place of an upload would redirect the write to any file of the server. */
 const APPEND = constants.O_WRONLY | constants.O_NOFOLLOW;
 
-/** A bad sector costs one file, and must not end a whole restore. */
+/**
+ * A bad sector costs one file, and must not end a whole restore. But it says nothing about what was stored, and the
+ * file may be readable again once its disk is. If even the first file is unreadable, the whole disk has likely failed.
+ */
 const asDamage =
   (name: string) =>
   (error: NodeJS.ErrnoException): never => {
-    throw ['EIO', 'EBADMSG', 'ELOOP', 'ENOTDIR'].includes(error.code ?? '') ? damagedFile(name) : error;
+    if (error.code === 'EIO') {
+      const message = `${name} cannot be read, because its disk reports an I/O error: check the disk, and mount it again`;
+      throw new BackupError(name === IDENTITY_FILE ? 'unavailable' : 'damaged', message, error);
+    }
+    throw ['EBADMSG', 'ELOOP', 'ENOTDIR'].includes(error.code ?? '') ? damagedFile(name) : error;
   };
 
 export function folderRepository(root: string): WritableRepository {
@@ -103,10 +112,16 @@ export async function readUpTo(file: FileHandle, at: number, size: number): Prom
 }
 
 /** Creates an empty repository in a new or empty folder. Rejects with BackupError `target`. */
-export async function initRepository(root: string, id: string): Promise<void> {
+export async function initRepository(
+  root: string,
+  id: string,
+  owner?: Pick<Stats, 'uid' | 'gid'>,
+): Promise<void> {
   try {
     await mkdir(root, { mode: 0o700 }).catch(ignoreExisting);
     if ((await readdir(root)).some((name) => name !== 'lost+found')) throw new Error('it is not empty');
+    if (owner !== undefined) await lchown(root, owner.uid, owner.gid);
+    using _asOwner = actAsOwner(root);
     await mkdir(join(root, 'partial'), { mode: 0o700 });
     await putFile(folderRepository(root), IDENTITY_FILE, identityText(id));
     await syncFolder(dirname(root));

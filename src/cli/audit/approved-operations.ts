@@ -17,6 +17,7 @@ export const APPROVED_OPERATIONS: ReadonlyMap<string, CoveredAction> = new Map([
   ['CreateAccount', 'accounts'],
   ['DelayOrderNotice', 'disclose'],
   ['DeleteBackup', 'erase-backups'],
+  ['GiveUpHsmHost', 'restore'],
   ['GiveUpVolumeHost', 'restore'],
   ['ProduceOrder', 'disclose'],
   ['PromoteServer', 'restore'],

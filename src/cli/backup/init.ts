@@ -1,12 +1,21 @@
-import { resolve } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import type { Command } from 'commander';
 import { newBackupId } from '../../backup/record.ts';
 import { initBucketRepository } from '../../backup/repository/bucket.ts';
 import { initRepository } from '../../backup/repository/folder.ts';
 import { isBucketUrl } from '../../platform/bucket/settings.ts';
+import { findOtherOwner } from '../../platform/files/folder-owner.ts';
+import { findInstalledFile } from '../init/layout.ts';
 import { print, quoteForShell } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
-import { addBucketOptions, type BackupSettings, openClient, repeatedFlags } from './bucket.ts';
+import { addBucketOptions, type BackupSettings, openClient, repeatedFlags, settingFlags } from './bucket.ts';
+
+/** If root runs the command for a server of another user, returns that user, who must be able to use the repository. */
+function findServerUser(command: Command, settings: BackupSettings) {
+  if (process.geteuid?.() !== 0) return undefined;
+  const config = process.env.LOCKHOLM_CONFIG ?? findInstalledFile();
+  return findOtherOwner(dirname(settings.seal({ ...(config && { config }), ...settingFlags(command) })));
+}
 
 export function registerInit(backup: Command, settings: BackupSettings): void {
   addBucketOptions(backup.command('init'), settings)
@@ -20,7 +29,9 @@ export function registerInit(backup: Command, settings: BackupSettings): void {
       const id = newBackupId(Date.now());
       const client = isBucketUrl(given) ? openClient(given, self, settings) : undefined;
       const path = client?.url ?? resolve(given);
-      await (client ? initBucketRepository(client, id) : initRepository(path, id));
+      await (client
+        ? initBucketRepository(client, id)
+        : initRepository(path, id, findServerUser(self, settings)));
       print(
         `Created the repository ${path}. Start the server with --backup ${quoteForShell(path)}${repeatedFlags(self)}, or set \`backup\` in its settings file.\n` +
           'No backup holds the seal, and every restore needs it: keep a copy of the seal in a third place.',

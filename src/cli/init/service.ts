@@ -1,6 +1,6 @@
 /** The service of a new server: its user, its folders, its unit and its monitoring. */
 import { spawnSync } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { stringify } from 'yaml';
 import { programFolder } from '../../core/program-file.ts';
@@ -39,6 +39,9 @@ export const writtenFolders = ({ data, seal, backup, loneSnapshots }: Settings):
     path === null || isBucketUrl(path) ? [] : path,
   );
 
+/** `ProtectSystem=full` makes these read-only: systemd.exec(5). */
+const isSystemFolder = (path: string): boolean => /^\/(?:usr|boot|efi|etc)(?:\/|$)/.test(path);
+
 /** systemd.syntax(7), "Quoting", and systemd.unit(5), "Specifiers". */
 const quote = (path: string): string =>
   /^[\w/.-]+$/.test(path) ? path : JSON.stringify(path).replaceAll('%', '%%');
@@ -61,9 +64,12 @@ export function unitText({ layout, settings }: Site): string {
     // A disk or a database may be late after a reboot. Without a pause, systemd gives up after five attempts.
     Restart: 'on-failure\nRestartSec=5',
     TimeoutStopSec: String(settings.drainTimeout + settings.backupStopTimeout + 20),
-    ReadWritePaths: writtenFolders(settings)
-      .map((path) => quote(`-${path}`))
-      .join(' '),
+    ProtectSystem: [
+      'full',
+      ...writtenFolders(settings)
+        .filter(isSystemFolder)
+        .map((path) => `ReadWritePaths=${quote(`-${path}`)}`),
+    ].join('\n'),
     CapabilityBoundingSet: capability && `${capability}\nAmbientCapabilities=${capability}`,
     PrivateDevices: (settings.sealCommand ?? settings.sealPkcs11 ?? settings.devices[0]) ? 'no' : 'yes',
     WantedBy: layout.isSystem ? 'multi-user.target' : 'default.target',
@@ -78,17 +84,20 @@ export function unitText({ layout, settings }: Site): string {
     .join('');
 }
 
-/** Returns the commands that let a system service write to those of its folders that its unit does not name. */
+/** Returns the commands that let a system service write to those of its folders that are still closed to it. */
 export function commandsForNewFolders({ layout, settings }: Site): readonly string[] {
   if (!layout.isSystem || !existsSync(layout.unit)) return [];
   const unit = readFileSync(layout.unit, 'utf8').replaceAll('\n', ' ');
+  // The unit that version 0.3.0 wrote makes every folder read-only that it does not name.
+  const isStrict = unit.includes('ProtectSystem=strict');
   return writtenFolders(settings).flatMap((folder) => {
     const entry = quote(`-${folder}`);
-    if (unit.includes(`${entry} `)) return [];
-    return [
-      `chown -R lockholm: ${quoteForShell(folder)}  # only if nothing else is in it`,
-      `printf '[Service]\\nReadWritePaths=%s\\n' ${quoteForShell(entry)} >> ${layout.unit} && systemctl daemon-reload`,
-    ];
+    const isReadOnly = (isStrict || isSystemFolder(folder)) && !unit.includes(`${entry} `);
+    const belongsToRoot = statSync(folder, { throwIfNoEntry: false })?.uid === 0;
+    const giveAway = `chown -R lockholm: ${quoteForShell(folder)}  # only if nothing else is in it`;
+    const allow = `printf '[Service]\\nReadWritePaths=%s\\n' ${quoteForShell(entry)} >> ${layout.unit} && systemctl daemon-reload`;
+    if (isReadOnly) return [giveAway, allow];
+    return belongsToRoot ? [giveAway] : [];
   });
 }
 

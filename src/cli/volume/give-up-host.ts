@@ -13,7 +13,7 @@ interface Options extends RequestOptions {
 }
 
 export const HOST_GIVEN_UP =
-  'The volume host is given up. The next one that the nodes reach is filled from the backup, and tenants can then attach\n' +
+  'You have given up the volume host. The next one that the nodes reach is filled from the backup, and tenants can then attach\n' +
   'their volumes again. Until then, lockholm status shows the problem VolumesFailing.';
 
 export function registerGiveUpHost(volume: Command): void {
