@@ -5,7 +5,7 @@ import type { Disk } from '../support/disks.ts';
 import type { Machine, Network } from '../support/machines.ts';
 
 const RECOVERY = '/media/safe/lockholm';
-const TENANT_FILES = ['/root/.aws', '/root/ca.pem'];
+const TENANT_FILES = ['.aws', '/srv/ca.pem'];
 const FACTS = `--law DE --provider nobody --recovery-folder ${RECOVERY}`;
 
 /** Runs a script that starts a host as the unit `host`, and waits until that serves. */
@@ -54,8 +54,8 @@ export abstract class Site {
     const [profile = '', certificate = ''] = await Promise.all(
       [`${RECOVERY}/credentials`, ca].map((path) => this.operator.run(`cat ${path}`)),
     );
-    const own = `${profile.replace(/^ca_bundle.*\n/m, '')}ca_bundle = /root/ca.pem\n`;
-    await this.tenant.run('cat > ca.pem', { input: certificate });
+    const own = `${profile.replace(/^ca_bundle.*\n/m, '')}ca_bundle = /srv/ca.pem\n`;
+    await this.tenant.run('cat > /srv/ca.pem', { input: certificate });
     await this.tenant.run('mkdir -p .aws; cat > .aws/credentials', {
       input: own + own.replace('[default]', '[shop]'),
     });
@@ -123,7 +123,7 @@ export class SingleServer extends Site {
     await this.giveProfile(`${RECOVERY}/ca.pem`);
     await this.tenant.copyTo(this.server, ...TENANT_FILES);
     await this.server.run('lockholm key-store create vault --profile shop');
-    await this.server.copyTo(this.tenant, '/root/lockholm-secrets');
+    await this.server.copyTo(this.tenant, 'lockholm-secrets');
   }
 
   async #startServer(): Promise<void> {
@@ -132,7 +132,7 @@ export class SingleServer extends Site {
     await this.server.mount(this.#backup, '/mnt/backups');
     await this.server.mount(this.safe, '/media/safe');
     // The custodians sign on this machine, so that the test need not carry the request around.
-    await this.tenant.copyTo(this.server, '/root/{ana,ben,cho}*');
+    await this.tenant.copyTo(this.server, '{ana,ben,cho}*');
   }
 
   async replaceServer(): Promise<Machine> {
@@ -143,7 +143,7 @@ export class SingleServer extends Site {
 
   /** The tenant brings its profile and its secrets. The saved profile of the cluster was lost with the machine. */
   async asTenantOnServer(script: string): Promise<void> {
-    await this.tenant.copyTo(this.server, ...TENANT_FILES, '/root/lockholm-secrets');
+    await this.tenant.copyTo(this.server, ...TENANT_FILES, 'lockholm-secrets');
     await this.server.run(script);
   }
 
@@ -153,13 +153,13 @@ export class SingleServer extends Site {
     await startHost(this.#hsms, 'lockholm hsm host --profile shop --data hsms --provider nobody');
     this.store = 'own';
     await this.#hsms.run('lockholm key-store create own --profile shop');
-    await this.#hsms.copyTo(this.tenant, '/root/lockholm-secrets');
+    await this.#hsms.copyTo(this.tenant, 'lockholm-secrets');
   }
 
   async replaceTenantMachine(): Promise<Machine> {
     await this.#hsms.destroy();
     this.#hsms = await this.start('own');
-    await this.tenant.copyTo(this.#hsms, ...TENANT_FILES, '/root/lockholm-secrets');
+    await this.tenant.copyTo(this.#hsms, ...TENANT_FILES, 'lockholm-secrets');
     return this.#hsms;
   }
 }

@@ -25,9 +25,9 @@ test('a machine that is cut off does not answer until it is reconnected', async 
 
 test('a reboot keeps files, disks and enabled units, and nothing else', async () => {
   await server.mount(disk, '/mnt/disk');
-  await server.run('touch /root/kept /run/lost /mnt/disk/kept');
+  await server.run('touch /srv/kept /run/lost /mnt/disk/kept');
   await server.reboot();
-  await server.run('test -e /root/kept -a -e /mnt/disk/kept -a ! -e /run/lost');
+  await server.run('test -e /srv/kept -a -e /mnt/disk/kept -a ! -e /run/lost');
   await client.waitFor(ASK);
 });
 
@@ -43,6 +43,6 @@ test('the replacement of a destroyed machine has its address and its disk, but n
   await server.destroy();
   const replacement = await network.startMachine('server');
   await replacement.mount(disk, '/mnt/disk');
-  await replacement.run(`test -e /mnt/disk/kept -a ! -e /root/kept\n${LISTEN}`);
+  await replacement.run(`test -e /mnt/disk/kept -a ! -e /srv/kept\n${LISTEN}`);
   await client.waitFor(ASK);
 });

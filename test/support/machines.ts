@@ -217,7 +217,7 @@ export class Machine {
       `--directory=${this.#folder}/root`,
       `--network-namespace-path=/run/netns/${this.#id}`,
       `--bind-ro=${this.#network.folder}/hosts:/etc/hosts`,
-      `--bind-ro=${dirname(this.#sources.package)}:/root/release`,
+      `--bind-ro=${dirname(this.#sources.package)}:/srv/release`,
     ];
     const start = 'mkdir "$1"; echo $$ > "$1/cgroup.procs"; shift; exec systemd-nspawn "$@"';
     const ended = outcomeOf(this.#network.spawn(start, this.#cgroup, ...options));
@@ -274,10 +274,11 @@ export class Machine {
   /** Installs Lockholm's package with the commands of the README, without setting up a server. */
   async install(): Promise<void> {
     const lines = readmeBlock('npm run package').split('\n');
-    await this.run(lines.filter((line) => !/npm run package|lockholm init/.test(line)).join('\n'));
+    const commands = lines.filter((line) => !/npm run package|lockholm init/.test(line));
+    await this.run(['cd /srv', ...commands].join('\n'));
   }
 
-  /** Copies files or folders to the same absolute paths on another machine, with their modes. */
+  /** Copies files or folders to the same paths on another machine, with their modes. Paths may be relative to `~`. */
   async copyTo(other: Machine, ...paths: readonly string[]): Promise<void> {
     const archive = await this.run(`tar -cP ${paths.join(' ')} | base64`);
     await other.run('base64 --decode | tar -xP', { input: archive });

@@ -14,8 +14,7 @@ import { lockholmMain, programEnvironment } from './environment.ts';
 
 /** Starts `lockholm volume host` as its page says. */
 export async function startVolumeHost(data: string, listen: string) {
-  const [, ...args] = shellBlocks('docs/operate/volume-host.md')
-    .join('')
+  const [, ...args] = (shellBlocks('docs/operate/volume-host.md')[0] ?? '')
     .replace('/var/lib/lockholm-volumes', data)
     .replace('0.0.0.0:4570', `${listen} --volume-listen 127.0.0.1:0`)
     .trim()

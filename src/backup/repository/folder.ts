@@ -111,7 +111,10 @@ export async function readUpTo(file: FileHandle, at: number, size: number): Prom
   return buffer.subarray(0, done);
 }
 
-/** Creates an empty repository in a new or empty folder. Rejects with BackupError `target`. */
+/**
+ * Creates an empty repository in a new or empty folder. Root can name the `owner` who gets it, and otherwise leaves it
+ * to the folder's owner. Rejects with BackupError `target`.
+ */
 export async function initRepository(
   root: string,
   id: string,
