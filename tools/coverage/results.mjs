@@ -7,10 +7,10 @@ import { hashOf, pointsOf } from './source.mjs';
 
 const resultFile = (test) => inRoot('coverage', 'results', `${test}.json`);
 
-/** House rules judge the source's text, and the other two run only a copy of the project. */
+/** House rules judge the source's text, and the others run only a copy or a package of the project. */
 const UNMEASURED = [
   'test/house/*',
-  'test/docs/container.system.test.ts',
+  'test/platforms/*',
   'test/docs/new-service.system.test.ts',
 ];
 
