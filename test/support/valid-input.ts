@@ -41,6 +41,7 @@ const candidates = (min: number): readonly string[] => [
   'com.amazonaws.vpce.us-east-1.vpce-svc-1',
   '{}',
   'arn:aws:kms:us-east-1:111122223333:key/x',
+  'us-east-1a',
 ];
 
 function matching(pattern: string, min: number): string {

@@ -51,7 +51,7 @@ export async function planRestore(path: string, { folder, ...given }: Answers): 
   }
   const missingFiles = recoveryFiles(settings).filter((file) => !existsSync(file.path));
   const readable = withCopies(settings, recovery, missingFiles);
-  requireTrusted(config, settings);
+  requireTrusted(config);
   const backup = requireBackup(settings);
   checkSite({ layout, settings: withoutFiles(settings, missingFiles) });
   const source = await findSource(readable);
@@ -82,11 +82,11 @@ const withoutFiles = (settings: Settings, files: readonly NamedFile[]): Settings
   ...Object.fromEntries(files.flatMap(({ setting }) => (setting ? [[setting, null]] : []))),
 });
 
-/** The restore tries the seal, and so runs the program that the settings name. */
-function requireTrusted(config: string, { sealCommand, sealPkcs11 }: Settings): void {
-  const part = sealCommand !== null || sealPkcs11 !== null ? findUntrustedPart(config) : undefined;
+/** The restore writes the files that the settings name, and runs their program for the seal. */
+function requireTrusted(config: string): void {
+  const part = findUntrustedPart(config);
   if (part !== undefined)
-    throw refusal(`${config} names a program for the seal, but another user can change ${part}.`);
+    throw refusal(`${config} decides what the restore writes and runs, but another user can change ${part}.`);
 }
 
 function requireBackup({ backup }: Settings): string {

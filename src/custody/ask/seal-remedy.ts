@@ -17,9 +17,11 @@ const isQuorum = (slot: string): boolean => slot.startsWith('quorum');
 
 /** Returns the remedy that leaves nothing on any machine of the server that opens the seal. */
 export function closeSeal(machine: Machine, facts: readonly Fact[]) {
-  const isRemote = factsOfKind(facts, 'remote').some(({ secret }) => secret === SEAL);
   const seals = machinesOf(machine).map(({ seal }) => seal);
   const slots = [...new Set(seals.flatMap(({ slots: own = ['file'] }) => own))];
+  const isRemote =
+    factsOfKind(facts, 'remote').some(({ secret }) => secret === SEAL) &&
+    slots.filter((slot) => slot !== 'file' && !isQuorum(slot)).length === 1;
   const open = slots.filter((slot) => slot === 'file' || !(isQuorum(slot) || isRemote));
   const isAdding = open.length === slots.length;
   const earlier = seals.flatMap(({ earlierSealSteps = [] }) => earlierSealSteps);

@@ -63,13 +63,17 @@ function folders(people: People, { host, seal }: Machine): readonly Fact[] {
   ];
 }
 
-/** The server cannot tell a TPM from a service elsewhere, so that takes a declaration. It covers only present slots. */
+/**
+ * The server cannot tell a TPM from a service elsewhere, so that takes a declaration. It names no slot, so it counts
+ * only while a single slot opens without people: a second one could be a TPM.
+ */
 const needsAnotherMachine = (
   { slots = ['file'], earlierSealSteps, needsQuorum }: Machine['seal'],
   people: People,
 ): boolean =>
   !needsQuorum &&
   !slots.includes('file') &&
+  slots.filter((slot) => !slot.startsWith('quorum')).length === 1 &&
   earlierSealSteps === undefined &&
   people.each('remote').some(({ secret }) => secret === SEAL);
 

@@ -31,6 +31,7 @@ const MIN_COST = 16 * 1024;
 const WAIT_MS = 30_000;
 const POLL_MS = 20;
 const RETRY_MS = 1000;
+const TOO_MANY = 'the account has sent too many images, and must wait';
 
 const NO_REPOSITORY = 'The server has no backup repository. Its operator sets one up: docs/operate/backup.md';
 const FAILING = "The server's backup is failing. Its operator can find the reason with: lockholm status";
@@ -160,7 +161,7 @@ export class RemoteImages {
     if (isCurrent || sources.length === 0 || now < (this.#failures.get(id)?.at ?? 0) + RETRY_MS) return;
     const ration = this.#rations.getOrInsertComputed(account, () => new TokenBucket(RATION));
     if (ration.waitMs(now) > 0) {
-      this.#failures.set(id, { message: 'the account has sent too many images, and must wait', at: now });
+      this.#failures.set(id, { message: TOO_MANY, at: now });
       return;
     }
     this.#fetching.add(id);
@@ -197,7 +198,6 @@ export class RemoteImages {
     for (const { hsmId, remote } of sources) {
       const created = this.#parts.clock.now();
       try {
-        ration.spend(MIN_COST, performance.now());
         const { bytes, content } = await this.#fetch(hsmId, ration);
         const image = {
           clusterId,
@@ -213,6 +213,8 @@ export class RemoteImages {
       } catch (error) {
         const message = error instanceof HsmError ? error.message.slice(0, 200) : 'an internal error';
         this.#failures.set(clusterId, { message, at: performance.now() });
+      } finally {
+        ration.spend(MIN_COST, performance.now());
       }
     }
   }
@@ -221,6 +223,8 @@ export class RemoteImages {
     const { host } = this.#parts;
     const { size, keys, hostOpens, sha256: stated } = await host.call('makeImage', { hsmId });
     const sha256 = Buffer.from(stated).toString('hex');
+    // The account's other clusters may have spent the ration while this machine took its time to answer.
+    if (ration.waitMs(performance.now()) > 0) throw new HsmError('busy', TOO_MANY);
     ration.spend(size, performance.now());
     const bytes = Buffer.alloc(size);
     for (let offset = 0; offset < size; offset += PART) {

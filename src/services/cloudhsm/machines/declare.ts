@@ -58,7 +58,7 @@ function lawOf(text: string) {
   return law;
 }
 
-const formerProviders = (before: readonly MachineProvider[], { name, time }: MachineProvider) =>
+const formerProviders = (before: readonly MachineProvider[], { name, host, time }: MachineProvider) =>
   before
-    .filter((each) => ![name, OWN_HARDWARE].includes(each.name))
+    .filter((each) => each.name !== OWN_HARDWARE && (each.name !== name || each.host !== host))
     .map((each) => ({ until: time, ...each }));

@@ -192,6 +192,11 @@ async function adoptImage(
 }
 
 async function sendImage(image: StoredImage, location: Location, { host, images }: CloudHsm): Promise<void> {
+  // With the unlock code, the file yields keys that are not extractable. A machine's own claim does not earn it that.
+  if (isTenantMachine(location.machine) && !isTenantMachine(image.remote?.machine))
+    throw invalidRequest(
+      "An image from the operator's machines is restored only on the operator's machines.",
+    );
   if (host.find(location)?.backupTarget.kind !== 'server')
     throw invalidRequest('The machine of this zone must run lockholm hsm host with --backup-to-server.');
   const {

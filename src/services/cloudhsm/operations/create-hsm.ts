@@ -15,6 +15,7 @@ import {
 } from '../cluster.ts';
 import { invalidRequest } from '../errors.ts';
 import { networkId, newId } from '../ids.ts';
+import { hasChanges } from '../images/image.ts';
 import { clusterResource } from '../resources.ts';
 import { allocateAddress } from '../rules/addresses.ts';
 import { placeHsm, requireBackupAt } from '../rules/machine.ts';
@@ -102,9 +103,14 @@ async function bootstrapOf(
       `The cluster ${id} has an HSM that is being made or deleted: wait until that is done.`,
     );
   const newest = await backups.newestReady(cluster, id);
-  // An HSM that was given up made no last backup, and restoring an earlier one would replace its image.
-  const image = cluster.lost?.some(({ givenUp }) => givenUp) ? images.newestOf(id) : undefined;
-  if (image?.remote !== undefined && image.created > (newest?.value.created ?? 0))
+  // An HSM that was given up or erased made no last backup, and restoring an earlier one would replace its image.
+  const image = images.newestOf(id);
+  const content = newest?.value.content;
+  const isAhead =
+    image?.remote !== undefined &&
+    image.created > (newest?.value.created ?? 0) &&
+    !(content !== undefined && hasChanges({ ...image, content }, image.content.changes));
+  if (isAhead)
     throw invalidRequest(
       `The server's backup has newer keys than any backup of ${id}. To restore them: lockholm key-store restore ${id}`,
     );
