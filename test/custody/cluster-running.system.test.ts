@@ -151,6 +151,7 @@ test("with a cluster on the tenant's machine, the operator holds at most locked 
     ...commandOnly,
     { fact: 'party', party, kind: 'tenant', owner: 'tenant', ...by },
     { fact: 'root', party, host: hostname(), ...by },
+    { fact: 'provider', party, host: hostname(), ...by },
     { fact: 'account', party, user: userInfo().username, ...by },
   ]);
   const { id } = await clusterOn(server);
@@ -220,7 +221,7 @@ test('an exported key is judged separately, with an unknown holder until its des
   );
 });
 
-test('a key imported into HSMs is judged separately, with an unknown holder', async () => {
+test('a key imported into HSMs is judged separately, as if only its importer had the original', async () => {
   const server = await running();
   const { id, alice } = await clusterOn(server);
   const wrapping = (await alice.call('generateKey', { label: 'kek', usage: 2, extractable: false })).key
@@ -234,7 +235,7 @@ test('a key imported into HSMs is judged separately, with an unknown holder', as
   const { subjects } = await server.report(id);
   const found = subjects.find(({ name }) => name === `${id}/0x${handle}`);
   const [staff] = reportedCells(found, ['staff']);
-  for (const verdict of [staff?.material, staff?.use]) assert.match(verdict ?? '', /not known/);
+  assert.equal(staff?.material, onlyThrough('operator', 'tenant'));
   assert.match(found?.notes.join() ?? '', /brought into the HSMs.*--only-copy/);
   assert.match(
     subjects.find(({ name }) => name === `${id}/0x${own}`)?.notes.join() ?? '',

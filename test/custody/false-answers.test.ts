@@ -108,6 +108,8 @@ test('a thief opens a seal on another disk or in a TPM, but not one that needs p
     assert.match(steps.join(), /After every reboot, the server serves nothing until/);
   }
   assert.equal((await thief(withSlots(seal, 'quorum'))).level, 'only-through');
+  // The declaration names no slot, so a second one could be a TPM.
+  assert.equal((await thief(withSlots(seal, 'command', 'pkcs11'), remote)).level, 'for-ever');
   const fetched = await thief(withSlots(seal, 'command'), remote);
   assert.deepEqual(
     [fetched.level, fetched.caveats],

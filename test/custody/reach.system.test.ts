@@ -170,7 +170,7 @@ test('a read through a presigned URL is noted', async () => {
     'a',
     allow('s3:GetObject', 'arn:aws:s3:::links/*', { Principal: { AWS: firm.partner } }),
   );
-  const notes = async () => (await firm.ask('anybody', bucket)).Notes.join();
+  const notes = async () => (await firm.ask('anybody', bucket)).Caveats.join();
   succeeded(await firm.s3('GET', '/links/a', firm.eve));
   assert.doesNotMatch(await notes(), /was read through|defect/);
   const signer = (await new S3Client({ ...firm.eve, region: 'us-east-1' }).config.signer()) as SignatureV4;

@@ -267,6 +267,18 @@ test("after the operator's host is lost, one command of the operator and one of 
     await shell('server-home', 'lockholm hsm give-up-host 127.0.0.1 --yes --data server'),
     /keeps the keys in the server's backup/,
   );
+  // With the unlock code, the whole image would yield keys that are not extractable.
+  const greedy = await startMachine('bank-machine', ['--profile', 'bank', '--backup-to-server']);
+  await assert.rejects(
+    bank.call(own, 'RestoreHsm', {
+      ClusterId,
+      AvailabilityZone: 'us-east-1a',
+      BackupId: Image?.BackupId ?? '',
+    }),
+    /only on the operator's machines/,
+  );
+  await greedy.stop();
+  await bank.call(own, 'RemoveHsmMachine', { MachineId: (await machinesOf(bank))[0]?.MachineId ?? '' });
   await shell('bank', 'lockholm key-store restore vault --secrets bank-safe --profile bank');
   await bankDecrypts();
   await decrypts();
