@@ -43,7 +43,8 @@ const case2 = [
   both(alone),
   both(needs('seal keeper')),
 ];
-const case3 = [{ material: needs('operator', 'unknown'), use: alone }, ...case2.slice(1)];
+/** The report assumes that only the importer has the original. */
+const case3 = [{ material: onlyThrough('operator', 'tenant'), use: alone }, ...case2.slice(1)];
 const everywhere = (cell: string) => actors.map(() => both(cell));
 
 const s3Client = (): S3Client =>
@@ -154,7 +155,7 @@ test('cases 3 and 3d: imported material, and after its deletion', async () => {
   await drop(id);
   // The import scheduled an erasure. Until that job has run, the report counts no material as destroyed.
   await waitFor('the material to count as destroyed', async () =>
-    isDeepStrictEqual(await server.cells(KeyId, actors), everywhere('not known')),
+    isDeepStrictEqual(await server.cells(KeyId, actors), everywhere(onlyThrough('tenant'))),
   );
 });
 

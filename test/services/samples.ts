@@ -100,7 +100,10 @@ async function derivedSamples(
       if (shape.sensitive) return SECRET.length < (shape.min ?? 0) ? 'a'.repeat(shape.min ?? 0) : SECRET;
       if (/Key(?:Id|Arn)$/.test(member)) return key;
       if (!required.includes(member)) return undefined;
-      return /Arn$/i.test(member) ? arn : /(?:Name|Id)$/.test(member) ? resource : undefined;
+      if (/Arn$/i.test(member)) return arn;
+      // An id of another form, such as that of another service's resource, is derived from its pattern.
+      const fits = new RegExp(shape.pattern ?? '').test(resource);
+      return /(?:Name|Id)$/.test(member) && fits ? resource : undefined;
     };
     return {
       service,
