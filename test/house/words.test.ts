@@ -22,7 +22,7 @@ const pattern = new RegExp(`\\b(?:${banned.map((word) => word.replace('*', '\\w*
 const textLines = (path: string): readonly string[] => {
   const text = read(path);
   // The output of programs is not part of a document's text.
-  // Neither is `nobody` as the value of a flag.
+  // Neither is the value of a flag.
   if (path.endsWith('.md')) return text.replace(/^```\n[\s\S]*?^```$|--provider nobody/gm, '').split('\n');
   return [...text.matchAll(/\/\*[\s\S]*?\*\/|(?<!:)\/\/[^\n]*/g)].flatMap(([comment]) => comment.split('\n'));
 };
