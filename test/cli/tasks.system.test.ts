@@ -82,7 +82,8 @@ test('the first steps lead to an object under a key in HSMs, and its custody ans
   assert.equal(body.toString(), 'attack at dawn');
   const KeyId = String(headers['x-amz-server-side-encryption-aws-kms-key-id']);
   assert.equal((await api.call(kms, 'DescribeKey', { KeyId })).KeyMetadata?.CloudHsmClusterId, clusterId);
-  assert.equal(shown.match(/CAN READ IT/g)?.length, 3, shown);
+  assert.equal(shown.match(/^Can they read it without you\? Yes, for ever/gm)?.length, 2, shown);
+  assert.equal(shown.match(/CAN READ IT/g)?.length, 1, shown);
   for (const file of ['unlock-code.txt', 'admin-password.txt'].map(secret)) {
     assert.equal(statSync(file).mode & 0o777, 0o600);
     assert.ok(shown.includes(file) && !shown.includes(readFileSync(file, 'utf8').trim()));
@@ -108,7 +109,8 @@ test('the commands that are printed for an object with a hostile name run as pri
   const follow = (shown: string, line: RegExp) =>
     run((line.exec(shown)?.[0] ?? assert.fail(shown)).replace('NEW_KEY', 'payroll'));
   const hint = /lockholm custody ask .*/.exec(await run('lockholm custody report "$(cat name)"'))?.[0];
-  const advice = await run(`${hint} --steps`, 3);
+  // A new key helps against an intruder, but not against the provider.
+  const advice = await run(`${hint?.replace('ask provider', 'ask intruder')} --steps`, 3);
   const moved = await follow(advice, /lockholm key rekey .*/);
   assert.match(moved, /: 1\. Already under it: 0/);
   await follow(moved, /aws s3api .*/);
@@ -166,7 +168,7 @@ test('material is not imported into an empty key that another client has named',
 
 test('an export to KMS warns first, needs consent, and leaves the HSM once even if interrupted', async () => {
   const shown = await run(shellScript('docs/use/hsm-to-kms.md'));
-  assert.match(shown, /You give up[\s\S]*You save[\s\S]*Wrapping[\s\S]*HSM key exported to KMS/);
+  assert.match(shown, /You give up[\s\S]*You save[\s\S]*Wrapping[\s\S]*without you\? Yes, for ever/);
   await encrypt('alias/archive');
   const again = `${ALICE}lockholm hsm key export-to-kms second --filter attr.label=archive`;
   assert.match(await run(again, 2), /You give up[\s\S]*Nothing was exported/);
@@ -192,7 +194,7 @@ lockholm hsm key generate-file --filter attr.label=${name} --path -`);
     });
     assert.equal(KeyUsage, usage);
     assert.ok(shown.includes(pemOfSpki(PublicKey)), shown);
-    assert.match(shown, /HSM key exported to KMS[\s\S]*RSA_AES_KEY_WRAP_SHA_256/);
+    assert.match(shown, /without you\? Yes, for ever[\s\S]*RSA_AES_KEY_WRAP_SHA_256/);
   }
 });
 
