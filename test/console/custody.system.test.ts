@@ -171,7 +171,7 @@ test('an officer asks about parties and countries, tries changes, and prints the
   await page.getByLabel('Key store disconnected').click();
   await answer(page, /^Only through you\. Once you reconnect/);
   await party(page, 'US government').getByText('Today: Yes, for ever').waitFor();
-  await page.getByText('may have kept a copy').waitFor();
+  await page.getByText('Nobody kept an earlier copy').waitFor();
   await checkLayout(page);
   await checkPage(page, 'custody-what-if');
   await page.getByRole('button', { name: 'Show everyone' }).click();
@@ -229,7 +229,7 @@ test('the list stays small with 10,000 keys, whose pages of findings it merges',
       { Rank: 0, Title: 'Public', Text: 'anybody can read', Actor: 'anybody', Subjects: names },
     ];
     const Next = first < 9800 ? String(first + 200) : undefined;
-    return route.fulfill({ json: { Subjects, Findings, Omitted: [], Warnings: [], Next } });
+    return route.fulfill({ json: { Subjects, Findings, Omitted: [], Warnings: [], Caveats: [], Next } });
   });
   await goTo(page, '/custody');
   await page.getByText('9,997 more').waitFor();
