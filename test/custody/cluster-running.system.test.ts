@@ -252,12 +252,12 @@ test('a key imported into HSMs is judged separately, as if only its importer had
   const read = await objects.secret({ ...READABLE, TOKEN: true });
   await objects.get(read, 'VALUE');
   const later = (await server.report(id)).subjects;
-  for (const [each, note] of [
-    [inClear, /imported into the HSMs in clear/],
-    [read, /not sensitive.*gave the key to its owner in clear/],
+  for (const [each, material, note] of [
+    [inClear, /^O or T\.$/, /imported into the HSMs in clear/],
+    [read, /not known/, /not sensitive.*gave the key to its owner in clear/],
   ] as const) {
     const subject = later.find(({ name }) => name === `${id}/0x${each}`);
-    assert.match(reportedCells(subject, ['staff'])[0]?.material ?? '', /not known/);
+    assert.match(reportedCells(subject, ['staff'])[0]?.material ?? '', material);
     assert.match(subject?.notes.join() ?? '', note);
   }
 });
