@@ -4,6 +4,7 @@ import { needsReview } from '../platform/service/custodians/actions.ts';
 import type { OperatorName, OperatorOutput } from '../platform/service/operator/api.ts';
 import { showPromoted } from './backup/promote.ts';
 import { readText } from './custodians/files.ts';
+import { HSM_HOST_GIVEN_UP } from './hsm/give-up.ts';
 import { callUnchecked } from './operator-client.ts';
 import { collectArchive } from './orders/archive.ts';
 import type { ServerOptions } from './orders/show.ts';
@@ -13,7 +14,7 @@ import { addServerOptions } from './program.ts';
 import { submitFinding } from './review.ts';
 import { followRotation } from './seal/rotate.ts';
 import { showChanged } from './seal/show.ts';
-import { HOST_GIVEN_UP } from './volume/give-up-host.ts';
+import { VOLUME_HOST_GIVEN_UP } from './volume/give-up-host.ts';
 
 /** `path` is the file of the request, or `-`. */
 type FollowUp<Output> = (output: Output, data: string, path: string) => Promise<void> | void;
@@ -43,7 +44,8 @@ const followUps: { readonly [Name in OperatorName]?: FollowUp<OperatorOutput<Nam
   ApproveSettings: () =>
     print('Settings that can be reloaded are in force. Restart the server for the others.'),
   ProduceOrder: ({ OrderId }, data, path) => collectArchive(data, OrderId, path),
-  GiveUpVolumeHost: () => print(HOST_GIVEN_UP),
+  GiveUpHsmHost: () => print(HSM_HOST_GIVEN_UP),
+  GiveUpVolumeHost: () => print(VOLUME_HOST_GIVEN_UP),
   PromoteServer: (promoted, data) => showPromoted(promoted, data),
   PutRules: () => print('The rules are in force.'),
   AddSealSlot: (state) => showChanged(state),

@@ -200,8 +200,9 @@ test('a host without the volumes is refused, and calls that need one fail', asyn
   mkdirSync(path('empty'), { mode: 0o700 });
   for (const name of ['VERSION', 'volume-host-key']) copyFileSync(path('host', name), path('empty', name));
   host = await startHost('empty', address);
-  const id = readFileSync(path('host', 'volumes', 'host.id'), 'utf8').trim();
-  await until(async () => (await follower.problems()).includes(`write ${id} to`));
+  await until(async () =>
+    /does not have this server's volumes.*give-up-host/.test(await follower.problems()),
+  );
   const [health] = await Promise.all([
     follower.health(volume),
     assert.rejects(follower.newVolume(), /Volumes are not available now/),

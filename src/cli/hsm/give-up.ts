@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import * as model from '../../core/shapes/lockholm.ts';
 import { ApiClient } from '../api-client.ts';
 import { commandLine } from '../command-line.ts';
+import { confirm } from '../confirm.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { Failure } from '../failure.ts';
 import { describeCluster, listClusters } from '../key-store/cluster.ts';
@@ -10,7 +11,6 @@ import { callOperator } from '../operator-client.ts';
 import { print, printJson, printNotice } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 import { addTaskOptions, type TaskOptions } from '../task.ts';
-import { confirm } from './confirm.ts';
 
 interface Options extends TaskOptions {
   readonly yes?: boolean;
@@ -18,6 +18,9 @@ interface Options extends TaskOptions {
 }
 
 const UNKNOWN = 'The custody report counts it as still having the keys, and its last exports as unknown.';
+
+export const HSM_HOST_GIVEN_UP =
+  'You have given up the HSM host. Once the server reaches a new one, each tenant runs: lockholm key-store restore NAME';
 
 export function registerGiveUp(hsm: Command): void {
   const one = hsm
@@ -123,8 +126,5 @@ async function giveUpHost(
   await confirm(Effects, 'Give it up?', yes);
   const result = await callOperator(data, 'GiveUpHsmHost', { Host });
   if (json) printJson(result);
-  else
-    print(
-      `${Host} was given up. Once another host is in the settings, each tenant runs: lockholm key-store restore NAME`,
-    );
+  else print(HSM_HOST_GIVEN_UP);
 }

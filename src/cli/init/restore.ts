@@ -11,7 +11,7 @@ import { mkdir, readFile, rmdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { bucketRepository } from '../../backup/repository/bucket.ts';
 import { RepositoryCipher } from '../../backup/repository/cipher.ts';
-import { readPendingRestore } from '../../backup/restore/pending-restore.ts';
+import { type PendingRestore, readPendingRestore } from '../../backup/restore/pending-restore.ts';
 import { restoreBackup } from '../../backup/restore/restore.ts';
 import { printable } from '../../core/printable.ts';
 import { allTables } from '../../operator/subsystems.ts';
@@ -63,8 +63,11 @@ export async function restoreServer(
   const plan = await planRestore(recovery, given);
   const { source, settings } = plan;
   const place = settings.store ?? settings.data;
-  if (source !== 'backup' && options.at !== undefined && !(await isRestoredTo(settings.data, options.at)))
+  const earlier = await readPendingRestore(settings.data);
+  if (source !== 'backup' && options.at !== undefined && !isRestoredTo(earlier, options.at))
     throw new Failure(`${place} has data, so --at cannot apply. Nothing was changed.`, EXIT_USAGE);
+  if (earlier !== undefined)
+    print(`An earlier run has restored the state of ${isoTime(earlier.time)} into ${place}, and that is kept.`);
   if (source === 'survived') print(`${place} still has its data, so the backup is not restored.`);
   // The service's user must be able to pass through new folders. Every secret has an explicit mode.
   process.umask(0o022);
@@ -76,10 +79,8 @@ export async function restoreServer(
   showSharedDisks(plan);
 }
 
-async function isRestoredTo(data: string, at: number): Promise<boolean> {
-  const pending = await readPendingRestore(data);
-  return pending?.newestPoint === null && pending.time <= at;
-}
+const isRestoredTo = (pending: PendingRestore | undefined, at: number): boolean =>
+  pending?.newestPoint === null && pending.time <= at;
 
 async function restoreData({ readable, backup }: RestorePlan, { at, findShares }: RestoreOptions) {
   const { data, store, storePasswordFile } = readable;

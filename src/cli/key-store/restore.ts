@@ -15,6 +15,7 @@ import * as model from '../../core/shapes/lockholm.ts';
 import { addressText } from '../../hsm/client/address.ts';
 import { ApiClient, ApiFailure } from '../api-client.ts';
 import { commandLine, withTarget } from '../command-line.ts';
+import { confirm } from '../confirm.ts';
 import { Failure } from '../failure.ts';
 import {
   ADMIN,
@@ -23,7 +24,6 @@ import {
   requireClusterId,
   saveClusterProfile,
 } from '../hsm/cluster-profile.ts';
-import { confirm } from '../hsm/confirm.ts';
 import { withSession } from '../hsm/login.ts';
 import { defaultSecretsFolder } from '../hsm/recovery-key.ts';
 import { parseAddress } from '../hsm/selection.ts';

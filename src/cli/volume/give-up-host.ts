@@ -1,7 +1,6 @@
 import type { Command } from 'commander';
+import { confirm } from '../confirm.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
-import { Failure } from '../failure.ts';
-import { ask } from '../hsm/prompt.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson, printTable } from '../output.ts';
 import { addServerOptions } from '../program.ts';
@@ -12,7 +11,7 @@ interface Options extends RequestOptions {
   readonly yes?: boolean;
 }
 
-export const HOST_GIVEN_UP =
+export const VOLUME_HOST_GIVEN_UP =
   'You have given up the volume host. The next one that the nodes reach is filled from the backup, and tenants can then attach\n' +
   'their volumes again. Until then, lockholm status shows the problem VolumesFailing.';
 
@@ -31,16 +30,10 @@ export function registerGiveUpHost(volume: Command): void {
           Disks.map(({ Id, AccountId, SavedTime }) => [Id, AccountId, SavedTime ?? 'LOST: in no backup']),
         );
       if (await writeRequest(data, 'GiveUpVolumeHost', {}, options)) return;
-      if (!yes) await confirm(Effects);
+      await confirm(Effects, 'Give it up?', yes);
       await callOperator(data, 'GiveUpVolumeHost', {});
     }
     if (json) printJson({ ...described, GivenUp: true });
-    else print(HOST_GIVEN_UP);
+    else print(VOLUME_HOST_GIVEN_UP);
   });
-}
-
-async function confirm(effects: readonly string[]): Promise<void> {
-  const list = `This will:\n${effects.map((effect) => `  - ${effect}\n`).join('')}`;
-  const answer = await ask(`${list}Give the host up? (yes or no) `, `${list}To do that, add --yes.`);
-  if (answer.trim() !== 'yes') throw new Failure('Nothing was changed.');
 }

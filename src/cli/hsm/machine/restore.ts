@@ -8,6 +8,7 @@ import { isOwnAddress } from '../../../hsm-host/own-address.ts';
 import { tenantMachineId } from '../../../hsm-host/tenant-machine-id.ts';
 import { replaceFileDurably } from '../../../platform/files/durable-file.ts';
 import { ApiClient } from '../../api-client.ts';
+import { confirm } from '../../confirm.ts';
 import { Failure } from '../../failure.ts';
 import { describeCluster, listClusters } from '../../key-store/cluster.ts';
 import { isBackupId } from '../../key-store/newest-backup.ts';
@@ -21,7 +22,6 @@ import {
 import { secretsFolderOf } from '../../key-store/secrets.ts';
 import { showStep } from '../../task.ts';
 import { createPrivateFolder } from '../../user-state.ts';
-import { confirm } from '../confirm.ts';
 import { clientFor, giveUpConfirmed, machineText } from '../give-up.ts';
 import type { AddOptions } from './add.ts';
 import type { HostFolder } from './backup-target.ts';

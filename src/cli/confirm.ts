@@ -1,6 +1,6 @@
-import { Failure } from '../failure.ts';
-import { printNotice } from '../output.ts';
-import { ask } from './prompt.ts';
+import { Failure } from './failure.ts';
+import { ask } from './hsm/prompt.ts';
+import { printNotice } from './output.ts';
 
 /** Shows what will happen, and asks unless `--yes` was given. Rejects with a Failure if the user does not agree. */
 export async function confirm(
