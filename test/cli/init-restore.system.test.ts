@@ -129,3 +129,27 @@ test('data that has survived is never replaced', async () => {
   assert.match(await run('init --folder server --restore safe'), /still has its data/);
   assert.match(await run('init --folder server --restore safe --at 2020-01-01T00:00:00Z', 2), /has data/);
 });
+
+test('with --at, the printed commands go back in time, and continue in a new repository', async () => {
+  const time = new Date().toISOString();
+  await run('key create later');
+  await stop();
+  for (const lost of ['server', 'home']) rmSync(at(lost), { recursive: true });
+  const printed = await run(`init --folder server --restore safe --at ${time}`);
+  assert.match(await run(`init --folder server --restore safe --at ${time}`), /An earlier run has restored/);
+  const [, create = '', select = ''] = /lockholm (.*) && lockholm (.*)/.exec(printed) ?? [];
+  for (const line of [create, select]) await run(line.replace('NEW-REPOSITORY', at('second')));
+  await start();
+
+  const [, promote = '', request = ''] =
+    /lockholm (backup promote --request (\S+) --by ana) /.exec(printed) ?? [];
+  await run(`${promote} --reason restore`);
+  sign(request, 'ana', 'ben');
+  const [, resume = ''] = /lockholm (account resume .*)/.exec(await run(`custodians run ${request}`)) ?? [];
+  await run(`${resume} --request resume.json --by ana --reason restore`);
+  sign(at('resume.json'), 'ana', 'ben');
+  await run('custodians run resume.json');
+  const keys = await run('key list');
+  assert.match(keys, /papers/);
+  assert.doesNotMatch(keys, /later/);
+});

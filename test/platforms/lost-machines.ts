@@ -216,7 +216,7 @@ export class Nodes extends Site {
 
   async #initNodes(): Promise<void> {
     const bucket = (name: string) =>
-      `--${name} s3://${name}/first --${name}-endpoint http://store.example.com:9000 --${name}-credentials /etc/keys/bucket`;
+      `--${name} s3://${name}/first --${name}-endpoint http://${this.tenant.address}:9000 --${name}-credentials /etc/keys/bucket`;
     await this.first.run(`
       cd /etc/keys
       printf '[default]\\naws_access_key_id = test\\naws_secret_access_key = test\\n' > bucket
@@ -249,6 +249,7 @@ export class Nodes extends Site {
     const env = {
       AWS_ACCESS_KEY_ID: 'test',
       AWS_SECRET_ACCESS_KEY: 'test',
+      AWS_DEFAULT_REGION: 'us-east-1',
       AWS_ENDPOINT_URL: 'http://127.0.0.1:9000',
     };
     await this.tenant.run('lockholm admin wait; aws s3 mb s3://objects; aws s3 mb s3://backup', { env });

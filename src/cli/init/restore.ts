@@ -67,7 +67,9 @@ export async function restoreServer(
   if (source !== 'backup' && options.at !== undefined && !isRestoredTo(earlier, options.at))
     throw new Failure(`${place} has data, so --at cannot apply. Nothing was changed.`, EXIT_USAGE);
   if (earlier !== undefined)
-    print(`An earlier run has restored the state of ${isoTime(earlier.time)} into ${place}, and that is kept.`);
+    print(
+      `An earlier run has restored the state of ${isoTime(earlier.time)} into ${place}, and that is kept.`,
+    );
   if (source === 'survived') print(`${place} still has its data, so the backup is not restored.`);
   // The service's user must be able to pass through new folders. Every secret has an explicit mode.
   process.umask(0o022);
@@ -132,7 +134,10 @@ async function withParentOf<T>(path: string, work: () => Promise<T>): Promise<T>
 
 function machineSteps(plan: RestorePlan): readonly Step[] {
   const { layout, settings, missingFiles } = plan;
-  const files = [{ copy: SEAL_COPY, path: settings.seal }, ...missingFiles];
+  // Several settings can name one file.
+  const files = [{ copy: SEAL_COPY, path: settings.seal }, ...missingFiles].filter(
+    ({ path }, index, all) => all.findIndex((file) => file.path === path) === index,
+  );
   return [
     ...userSteps(plan),
     ['settings', layout.settings, () => writeSettings(plan)],
