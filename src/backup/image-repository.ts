@@ -1,9 +1,17 @@
 /** Lets CloudHSM see and read the images of its clusters in the repository. */
-import { TaskQueue } from '../core/task-queue.ts';
+import { ServiceError } from '../core/errors.ts';
+import { FairQueue } from '../core/fair-queue.ts';
 import type { ImageRepository } from '../services/cloudhsm/index.ts';
 import { readCopy } from './repository/copies.ts';
 import type { Repository } from './repository/repository.ts';
 import type { Backup } from './write/backup.ts';
+
+const MAX_OPEN_READS = 2;
+const refusal = () =>
+  new ServiceError(
+    'ThrottlingException',
+    `An account may read ${MAX_OPEN_READS} images at a time. Try again later.`,
+  );
 
 export function imageRepository(
   backup: Backup,
@@ -11,7 +19,7 @@ export function imageRepository(
   refusesInOutage: () => boolean,
 ): ImageRepository {
   // Tenants cause these reads, so only one at a time competes with the writer.
-  const reads = new TaskQueue();
+  const reads = new FairQueue(1, { open: { max: MAX_OPEN_READS, refusal } });
   return {
     get images() {
       return backup.state.newest?.clusters ?? [];
@@ -25,10 +33,10 @@ export function imageRepository(
     get refusesInOutage() {
       return refusesInOutage();
     },
-    read: (copy, at, size) =>
-      reads
-        .run(() => backup.read((repository) => readPart(repository, copy, at, size)))
-        .catch(() => undefined),
+    read: (party, copy, at, size) =>
+      reads.run(party, () =>
+        backup.read((repository) => readPart(repository, copy, at, size)).catch(() => undefined),
+      ),
     wake: () => backup.wake(),
   };
 }

@@ -27,10 +27,11 @@ export const clustersText = ({ HsmClusters: clusters }: HsmStatus): readonly str
 
 function backupText(cluster: ShownCluster): readonly string[] {
   const { ClusterId, Changed, MissingKeys, Problem, HsmBackupCreated: created } = cluster;
+  const where = cluster.NotSent === undefined ? '' : ', which may be only on its machine';
   if (!Changed && MissingKeys === 0)
     return created === undefined
       ? []
-      : [`${cluster.Device === undefined ? 'all' : 'all else'} in its backup of ${created}`];
+      : [`${cluster.Device === undefined ? 'all' : 'all else'} in its backup of ${created}${where}`];
   const isCertain = MissingKeys > 0 || cluster.Hsms.every(({ State }) => State !== 'unknown');
   return [
     created === undefined

@@ -140,6 +140,10 @@ export const dataFolderFiles: Files = [
   [/^volumes\/(?:lock\.|[^/.]+\/(?:[^/.]+\.map|writers$))/, noSecret],
   [/^hsm(?:-backups)?\//, 'hsm-storage-key'],
   [
+    /^spare-images\//,
+    { harmless: 'Opening one needs the recovery key, which counts as being beside the files of its HSMs.' },
+  ],
+  [
     /^tls\//,
     { harmless: 'It opens nothing stored. To impersonate the server, a client must call the thief.' },
   ],

@@ -92,7 +92,7 @@ export class Host {
         const hsm = this.#require(hsmId);
         const { changes } = await hsm.link().call('describe', {});
         const { blob, ...made } = await this.#backups.make(hsm.link(), backupId);
-        await this.#images.copyToFolder(hsm, blob);
+        await this.#images.copyToFolder(blob);
         // An image must not let DeleteHsm skip its last backup.
         if (backupId === IMAGE_BACKUP_ID) return made;
         await this.#marks.set(hsmId, { saved: changes });
@@ -194,6 +194,8 @@ export class Host {
     const request = { ...asked, address: this.#options.machine?.address ?? asked.address };
     const running = this.#hsms.get(request.hsmId);
     if (running !== undefined) {
+      if (request.clusterId !== running.request.clusterId)
+        throw new HsmError('refused', `${request.hsmId} belongs to another cluster`);
       running.request = request;
       // The members in the request may have changed, and the host acts on them with the next status.
       running.checkHealth();

@@ -3,8 +3,13 @@
  * hostile, so only the host's own settings decide whether an image leaves the machine, and who can decrypt it.
  */
 import { hash } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { encryptBytesToRecipient } from '../core/age.ts';
+import { assertDefined } from '../core/ids.ts';
+import { TaskQueue } from '../core/task-queue.ts';
+import { originOfBackup } from '../hsm/client/backup-header.ts';
 import { HsmError } from '../hsm/protocol/errors.ts';
 import { type BackupFiles, PART } from './backup-files.ts';
 import { type BackupTarget, backupTargets } from './backup-target.ts';
@@ -15,6 +20,8 @@ import { writeHsmFile } from './rollback-marks.ts';
 export class Images {
   readonly #target: BackupTarget;
   readonly #backups: BackupFiles;
+  /** The writes to the backup folder, in one queue for each cluster. */
+  readonly #copies = new TaskQueue();
   /** The images that the server has not read to their end, by HSM id. */
   readonly #unread = new Map<string, Uint8Array>();
   /** The backup that the server is sending. There is only one, which bounds the memory. */
@@ -38,7 +45,7 @@ export class Images {
     const target = this.#target;
     if (target.kind === 'none') throw new HsmError('not-allowed', 'this machine sends no images');
     const { blob, keys, hostOpens } = await this.#backups.fetch(hsm.link());
-    await this.copyToFolder(hsm, blob);
+    await this.copyToFolder(blob);
     const sent = target.kind === 'folder' ? Buffer.alloc(0) : blob;
     const image =
       target.kind === 'recovery-key' ? await encryptBytesToRecipient(target.recipient, blob) : sent;
@@ -46,11 +53,23 @@ export class Images {
     return { size: image.length, sha256: hash('sha256', image, 'buffer'), keys, hostOpens };
   }
 
-  /** If the target is a folder, durably replaces the file of the HSM's cluster there. */
-  async copyToFolder({ request }: HostedHsm, backup: Uint8Array): Promise<void> {
+  /**
+   * If the target is a folder, durably replaces the file of the backup's cluster there. The server chooses the ids of
+   * clusters, and could create an empty one under the id of another. It cannot give that one the other's first
+   * certificate, so a file is replaced only by a backup with the same certificate. Rejects with HsmError `refused` if not.
+   */
+  async copyToFolder(backup: Buffer): Promise<void> {
     if (this.#target.kind !== 'folder') return;
-    const { folder } = this.#target;
-    await writeHsmFile(join(folder, request.clusterId), backup).catch((error: NodeJS.ErrnoException) => {
+    const { clusterId, clusterCertificate } = assertDefined(originOfBackup(backup), 'header');
+    const path = join(this.#target.folder, clusterId);
+    const replace = async (): Promise<void> => {
+      const present = existsSync(path) ? originOfBackup(await readFile(path)) : undefined;
+      if (present !== undefined && present.clusterCertificate !== clusterCertificate)
+        throw new HsmError('refused', `the backup folder of its machine has another cluster as ${clusterId}`);
+      await writeHsmFile(path, backup);
+    };
+    await this.#copies.run(replace, clusterId).catch((error: NodeJS.ErrnoException) => {
+      if (error instanceof HsmError) throw error;
       throw new HsmError('unavailable', `the backup folder of its machine cannot be written (${error.code})`);
     });
   }

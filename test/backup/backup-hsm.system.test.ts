@@ -165,7 +165,7 @@ test('a new unlock code triggers a backup that opens with that code', async () =
   user.unlockCode = data['unlock-code'] ?? '';
 });
 
-test('a cluster with locked HSMs shows in the status, the health check and errors', async () => {
+test('a cluster with locked HSMs shows in the status and in errors, and is no problem of the operator', async () => {
   keys.push(await makeKey());
   const missing = new RegExp(`KMS keys whose material is in no backup .*${keys[1]?.KeyId}`);
   await server.kill();
@@ -174,16 +174,17 @@ test('a cluster with locked HSMs shows in the status, the health check and error
     const now = await status();
     return now.HsmClusters[0]?.Hsms.every(({ State }) => State === 'locked') ? now : undefined;
   });
-  assert.equal(await health(), 'degraded');
+  assert.equal(await health(), 'ok');
   assert.deepEqual(
     said.KeyStores.map(({ ConnectionState, Usable }) => [ConnectionState, Usable]),
     [['CONNECTED', false]],
   );
-  assert.match(said.KeyStores[0]?.Command ?? '', /^lockholm hsm unlock --hsm 127\./);
+  const command = `lockholm key-store restore ${cluster} --region us-east-1`;
+  assert.equal(said.KeyStores[0]?.Command, command);
   const refused = kms.send(new DecryptCommand({ CiphertextBlob: keys[0]?.CiphertextBlob }));
   await assert.rejects(refused, {
     name: 'KMSInvalidStateException',
-    message: /locked.* lockholm hsm unlock --hsm 127\..* --hsm 127\./,
+    message: new RegExp(`locked.* ${command}`),
   });
 
   const { code: incomplete, stderr: created } = await lockholm([
@@ -251,7 +252,9 @@ test('a key that was created after a reconnect, just before the loss of the mach
   await restart();
   assert.ok(!(await readdir(server.data)).includes('hsm'), 'a drill started an HSM');
   await run('backup', 'promote', '--up-to-date');
-  await waitFor('the health', async () => (await health()) === 'degraded' || undefined);
+  await waitFor('a locked HSM', async () =>
+    (await status()).HsmClusters[0]?.Hsms.find(({ State }) => State === 'locked'),
+  );
   await unlock();
   for (const key of keys) await decrypts(key);
   const [shown] = (await status()).HsmClusters;

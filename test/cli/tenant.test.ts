@@ -8,6 +8,7 @@ import { after, test } from 'node:test';
 import { STS } from '@aws-sdk/client-sts';
 import { parseJoinFile } from '../../src/cli/account/join.ts';
 import { ApiClient } from '../../src/cli/api-client.ts';
+import { requireReachableHsms } from '../../src/cli/key-store/machine-options.ts';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { crossesNetworkInClear } from '../../src/core/loopback.ts';
 import * as model from '../../src/core/shapes/lockholm.ts';
@@ -96,6 +97,14 @@ const add = (as: AwsCredentials, more: Partial<model.AddHsmMachineRequest> = {})
     ...more,
   });
 const list = async (as: AwsCredentials) => (await clientOf(as).call(model, 'ListHsmMachines', {})).Machines;
+
+test("a tenant on another machine is refused a cluster in the server's own HSMs", async () => {
+  const client = clientOf(shop.root);
+  const remote = { call: client.call.bind(client), endpoint: new URL('https://203.0.113.1'), target: {} };
+  await assert.rejects(requireReachableHsms(remote, {}), /nothing was created.* hsm host --data hsms/s);
+  await requireReachableHsms(remote, { secretsOn: 'server' });
+  await requireReachableHsms(client, {});
+});
 
 test('a machine needs a plain IP address, and a private one must be listed by its own network', async () => {
   for (const Address of ['169.254.169.254', '10.0.0.1', '127.0.0.2', '0.0.0.0', '::1', '64:ff9b::a00:1'])

@@ -9,6 +9,8 @@ import { jobTable } from '../../src/platform/jobs/job-record.ts';
 import { expireBackups } from '../../src/services/cloudhsm/cluster/backup-jobs.ts';
 import { recordExportsForReport, recordLastExports } from '../../src/services/cloudhsm/cluster/exports.ts';
 import { progressOf } from '../../src/services/cloudhsm/cluster/progress.ts';
+import { ReportReadings } from '../../src/services/cloudhsm/cluster/report-readings.ts';
+import { hsmInventory } from '../../src/services/cloudhsm/operator/hsm-inventory.ts';
 import { findExport } from '../../src/services/kms/export-receipts.ts';
 import { waitFor } from '../support/cloudhsm.ts';
 import { PLACE } from '../support/cloudhsm-parts.ts';
@@ -246,6 +248,34 @@ test('a report reads an endless list for 20 seconds', async (t) => {
   assert.equal(await recordExportsForReport((await stored()).value, parts), false);
   assert.deepEqual([await recorded(), (await stored()).value.wasCutShort], [3, true]);
 });
+
+test('reports do not wait for a slow machine, and ask it once at a time until it is fast again', async (t) => {
+  const answer = Promise.withResolvers<void>();
+  const exports = t.mock.fn(() => answer.promise.then(() => ({ exports: [] })));
+  const { parts, stored } = await start(t, { exports });
+  const [readings, { value: cluster }] = [new ReportReadings(parts, 200), await stored()];
+  assert.equal(await readings.read(cluster), false);
+  await waitFor('the question', async () => exports.mock.callCount() > 0);
+  assert.equal(await Promise.race([readings.read(cluster), turn('waiting')]), false);
+  assert.equal(exports.mock.callCount(), 1);
+  answer.resolve();
+  await waitFor('a complete reading', () => readings.read(cluster));
+});
+
+for (const [what, machine, state, isOperators] of [
+  ['is locked', 'operators', 'locked', false],
+  ['has halted', 'operators', 'halted', true],
+  ["has halted on its tenant's machine", undefined, 'halted', false],
+] as const)
+  test(`a cluster that ${what} ${isOperators ? 'pages the' : 'pages no'} operator`, async (t) => {
+    const { parts, reconciler, report, stored } = await start(t, {}, [hsmId], machine);
+    const observed = t.mock.method(parts.images, 'refresh');
+    await report({ state: hsmStates.indexOf(state) });
+    reconciler.reconcile((await stored()).id);
+    await waitFor('the pass', async () => observed.mock.callCount() > 0);
+    assert.equal(reconciler.degraded.length > 0, isOperators);
+    assert.equal((await hsmInventory(parts)).hsms[0]?.isFaulty, state !== 'locked');
+  });
 
 test('a report retries after a conflict, and endless conflicts do not fail it', async (t) => {
   stopTime(t);

@@ -54,7 +54,6 @@ const clustersNow = (parts: Partial<ClusterParts> = {}) =>
     now: () => 10,
     stateOf: () => 'locked',
     isUnattended: () => false,
-    refreshStatus: async () => undefined,
     recordExports: async () => true,
     machine: async () => machine,
     copied: async () => new Set(),

@@ -37,7 +37,6 @@ const hsm = new Clusters({
   isOtherHere: () => false,
   stateOf: () => 'active',
   isUnattended: () => false,
-  refreshStatus: async () => undefined,
   recordExports: async () => true,
   machine: async () => machine,
   serverBackups: async () => serverBackups,

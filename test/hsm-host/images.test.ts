@@ -1,9 +1,13 @@
 /** Images of clusters on other machines: docs/internals/formats/hsm-image.md. */
 import assert from 'node:assert/strict';
-import { readFile, writeFile } from 'node:fs/promises';
+import { createSecretKey } from 'node:crypto';
+import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { imageRepository } from '../../src/backup/image-repository.ts';
+import type { Backup } from '../../src/backup/write/backup.ts';
 import { createIdentity, decryptBytes } from '../../src/core/age.ts';
+import { formatBackupHeader } from '../../src/hsm/backup/header.ts';
 import { checkBackup, checkBackupHeader } from '../../src/hsm/client/backup.ts';
 import { headerOfBackup } from '../../src/hsm/client/backup-header.ts';
 import { HsmLink } from '../../src/hsm/protocol/link.ts';
@@ -17,7 +21,9 @@ import { toFront, toHost } from '../../src/hsm-host/messages.ts';
 import { connectToHost, HSM_HOST, serverIdentity } from '../../src/hsm-host/preshared-key.ts';
 import { ServerListener } from '../../src/hsm-host/server-listener.ts';
 import { makePair } from '../../src/platform/processes/socket-pair.ts';
+import type { StoredImage } from '../../src/services/cloudhsm/images/image.ts';
 import { RemoteImages } from '../../src/services/cloudhsm/images/remote-images.ts';
+import { SpareImages } from '../../src/services/cloudhsm/images/spare-images.ts';
 import type { ClusterRecord } from '../../src/services/cloudhsm/index.ts';
 import { routesOf } from '../../src/wire/link.ts';
 import { temporaryFolder } from '../operator/node.ts';
@@ -66,6 +72,24 @@ test('a server gets no image from a host without a target, and stores no file on
   const tenants = new Images({ kind: 'recovery-key', recipient: '' }, files);
   const planted = { backupId: 'backup-22222222222', size: 1, offset: 0, part: Buffer.of(1) };
   await assert.rejects(tenants.receive(planted), { code: 'not-allowed' });
+});
+
+test('a file of the backup folder is not replaced by another cluster with the same id', async (t) => {
+  const folder = await temporaryFolder();
+  t.after(() => folder.remove());
+  const images = new Images({ kind: 'folder', folder: folder.path }, new BackupFiles(folder.path));
+  const { clusterId } = vectors;
+  const backupOf = (clusterCertificate: string, content: string) =>
+    Buffer.concat([
+      formatBackupHeader({ clusterId, clusterCertificate, wraps: [] }, createSecretKey(Buffer.alloc(32))),
+      Buffer.from(content),
+    ]);
+  await Promise.all([
+    images.copyToFolder(backupOf('the tenant’s', 'one key')),
+    images.copyToFolder(backupOf('the tenant’s', 'two keys')),
+    assert.rejects(images.copyToFolder(backupOf('the server’s', 'no key')), { code: 'refused' }),
+  ]);
+  assert.deepEqual(await readFile(join(folder.path, clusterId)), backupOf('the tenant’s', 'two keys'));
 });
 
 test('a host that speaks only version 3 is not asked for its target', async (t) => {
@@ -126,4 +150,46 @@ test('a machine that never answers delays no point of the repository', async () 
 test('a new key is refused if its machine fails before the image is made', async () => {
   const { images, cluster } = remoteCluster(() => Promise.reject(new Error('lost')));
   await assert.rejects(images.awaitImage(cluster), { code: 'KMSInternalException' });
+});
+
+test('a repository that lacks the image of a lost machine, or has an earlier one, gets the spare', async (t) => {
+  const folder = await temporaryFolder();
+  t.after(() => folder.remove());
+  const { images, cluster } = remoteCluster(() => Promise.withResolvers<never>().promise);
+  const [file, clock] = [join(folder.path, cluster.id), { now: () => 10 }];
+  const { image, bytes } = vectors.spare;
+  const stored = { ...image, copy: 'earlier' } as StoredImage;
+  await new SpareImages(folder.path, clock).update(cluster.id, stored, async () => Buffer.from(bytes));
+  assert.equal(await readFile(file, 'utf8'), vectors.spare.file);
+  const copyAfterRestart = async (known?: StoredImage) => {
+    images.spares = new SpareImages(folder.path, clock);
+    const taken = await images.take(cluster, known, async (each, content) => ({
+      ...each,
+      copy: `${content}`,
+    }));
+    return taken?.copy;
+  };
+  assert.equal(await copyAfterRestart(), bytes);
+  assert.equal(await copyAfterRestart({ ...stored, created: 1 }), bytes);
+  assert.equal(await copyAfterRestart(stored), 'earlier');
+  await writeFile(file, `${vectors.spare.file}damage`);
+  assert.equal(await copyAfterRestart(), undefined);
+  assert.match(images.whyNotBackedUp({ ...cluster, hsms: [] }) ?? '', /has no image/);
+
+  const unencrypted = { ...stored, remote: { target: 'server', machine: 'm' } } as const;
+  await images.spares?.update(cluster.id, unencrypted, async () => Buffer.from(bytes));
+  assert.deepEqual(await readdir(folder.path), []);
+});
+
+test('an account can wait for only two reads of images, and the others take turns with it', async () => {
+  const disk = Promise.withResolvers<void>();
+  const backup = { read: () => disk.promise } as unknown as Backup;
+  const { read } = imageRepository(backup, Boolean, Boolean);
+  const order: string[] = [];
+  const ask = (account: string) => read(account, 'copy', 0, 1).then(() => order.push(account));
+  const reads = ['first', 'greedy', 'greedy', 'modest'].map(ask);
+  const refused = assert.rejects(ask('greedy'), { code: 'ThrottlingException' });
+  disk.resolve();
+  await Promise.all([refused, ...reads]);
+  assert.deepEqual(order, ['first', 'greedy', 'modest', 'greedy']);
 });

@@ -1,21 +1,25 @@
 /** Machines of HSMs are destroyed, and their owners bring the keys back. The tests run in their order. */
 import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { cp, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { ApiClient } from '../../src/cli/api-client.ts';
 import { loadProfile } from '../../src/cli/api-profile.ts';
-import { callOperator } from '../../src/cli/operator-client.ts';
+import { callOperator, callUnchecked } from '../../src/cli/operator-client.ts';
 import * as cloudhsm from '../../src/core/shapes/cloudhsmv2.ts';
 import * as cloudtrail from '../../src/core/shapes/cloudtrail.ts';
 import * as kms from '../../src/core/shapes/kms.ts';
 import * as own from '../../src/core/shapes/lockholm.ts';
 import { formatCode } from '../../src/hsm/unlock/code.ts';
 import { temporaryFolder } from '../operator/node.ts';
+import { sealWhen } from '../seal/commands.ts';
+import { bucketFlags, startLockholmStore } from '../support/buckets.ts';
 import { waitFor } from '../support/cloudhsm.ts';
 import { lockholmFunction, runShell } from '../support/documents.ts';
-import { programEnvironment } from '../support/environment.ts';
+import { lockholmMain, programEnvironment } from '../support/environment.ts';
 import { freeAddress } from '../support/free-address.ts';
 import { type HsmMachine, startHsmMachine, withHsmsAt } from '../support/hsm-machine.ts';
 import { requirePrograms } from '../support/programs.ts';
@@ -64,17 +68,11 @@ let operators = await startMachine('operator-1', ['--backup-to-server']);
 const { hsmPort } = operators;
 await writeFile(path('server.yaml'), 'hsm-allow-list: [127.0.0.1]\n');
 await shell('server-home', 'lockholm backup init repository');
-const start = () =>
+const start = (backup: readonly string[] = [path('repository')]) =>
   startServer({
     data,
     listen,
-    args: [
-      '--config',
-      path('server.yaml'),
-      '--backup',
-      path('repository'),
-      ...withHsmsAt({ ...operators, hsmPort }),
-    ],
+    args: ['--config', path('server.yaml'), '--backup', ...backup, ...withHsmsAt({ ...operators, hsmPort })],
     isUnready: true,
   });
 let server = await start();
@@ -120,7 +118,7 @@ test('a rehearsal opens the backup that has a new key, and the repository has no
   clusterId = (await clusterOf(shop)).ClusterId ?? '';
   assert.doesNotMatch(
     await shell('first', 'lockholm key create papers --key-store vault --profile shop'),
-    /No backup/,
+    /one disk only/,
   );
   assert.match(
     await shell('laptop', 'lockholm key-store rehearse vault --secrets safe --profile shop'),
@@ -163,7 +161,24 @@ test('wrong secrets for a lost machine give one sentence, and change nothing', a
   assert.equal((await clusterOf(shop)).Hsms?.length, 2);
 });
 
-test('one command on a new machine makes a key that was seconds old decrypt again', async () => {
+test('a key that was seconds old outlasts a move to a bucket and a rotation, and one command brings it back', async (t) => {
+  const store = await startLockholmStore();
+  t.after(async () => {
+    await server.stop();
+    await store.stop();
+    server = await start();
+  });
+  const place = store.newPrefix();
+  const bucket = [place.url, ...bucketFlags('backup', place)];
+  await Promise.all([server.stop(), shell('server-home', `lockholm backup init ${bucket.join(' ')}`)]);
+  server = await start(bucket);
+  await callUnchecked(data, 'RotateSeal', {});
+  await sealWhen(data, ({ Generation, Rotating }) => Generation === 2 && !Rotating);
+  await waitFor(
+    'the image',
+    async () => (await shop.call(own, 'GetHsmImage', { ClusterId: clusterId })).Image,
+  );
+
   machine = await startMachine('second', [...SHOP, '--restore', path('safe'), '--yes']);
   assert.match(machine.output(), /The key store vault is CONNECTED/);
   await decrypts();
@@ -194,7 +209,7 @@ test('a machine without a recovery key keeps creating keys, and is reported as n
   await shell('second', 'lockholm key-store restore vault --secrets safe --profile shop');
   assert.match(
     await shell('second', 'lockholm key create unsaved --key-store vault --profile shop'),
-    /No backup on another disk has this key.* --recovery-key/,
+    /on one disk only.* --recovery-key/,
   );
   assert.match(await status(), /ClusterNotBackedUp.*NOT BACKED UP|NOT BACKED UP.*ClusterNotBackedUp/s);
   const rehearsal = await run('laptop', 'lockholm key-store rehearse vault --secrets safe --profile shop');
@@ -235,9 +250,36 @@ test('a tenant that declines restores from its own folder, also if the store was
   await Promise.all([decrypts(), newest()]);
 });
 
-test("after the operator's host is lost, one command of the operator and one of the tenant bring a new key back", async () => {
+/** Runs `lockholm key-store restore` for the bank, and kills it when it prints `step`. */
+async function killRestoreAt(step: string): Promise<void> {
+  const args = ['key-store', 'restore', 'vault', '--secrets', path('bank-safe'), '--profile', 'bank'];
+  const child = spawn(process.execPath, [lockholmMain, ...args], { cwd: folder.path, env: envOf('bank') });
+  let output = '';
+  for (const stream of [child.stdout, child.stderr])
+    stream.on('data', (chunk) => {
+      output += chunk;
+      if (output.includes(step)) child.kill('SIGKILL');
+    });
+  assert.equal((await once(child, 'exit'))[1], 'SIGKILL', output);
+}
+
+test('erased HSMs are not replaced from an earlier backup, and their restore can be killed and run again', async () => {
   await shell('bank', 'lockholm key-store create vault --profile bank');
   await rename(path('bank', 'lockholm-secrets'), path('bank-safe'));
+  const bankDecrypts = await useNewKey(bank);
+  const { ClusterId = '', Hsms = [] } = await clusterOf(bank);
+  for (const { HsmId = '' } of Hsms) await bank.call(own, 'GiveUpHsm', { ClusterId, HsmId, Erase: true });
+  await waitFor('the erasure', async () => (await clusterOf(bank)).Hsms?.length === 0 || undefined);
+  await assert.rejects(
+    bank.call(cloudhsm, 'CreateHsm', { ClusterId, AvailabilityZone: 'us-east-1a' }),
+    /has newer keys .* lockholm key-store restore/,
+  );
+  for (const step of ['Unlocking', 'Connecting the key store', 'Approving']) await killRestoreAt(step);
+  await shell('bank', 'lockholm key-store restore vault --secrets bank-safe --profile bank');
+  await bankDecrypts();
+});
+
+test("after the operator's host is lost, one command of the operator and one of the tenant bring a new key back", async () => {
   const bankDecrypts = await useNewKey(bank);
   assert.match(
     await shell('bank', 'lockholm key-store rehearse vault --secrets bank-safe --profile bank'),

@@ -47,6 +47,10 @@ export function registerCreate(backup: Command): void {
       `To check it: lockholm backup verify ${quoteForShell(done.Path)}`,
     ];
     show(done, json, lines.join('\n'));
+    const { HsmClusters } = await callOperator(data, 'GetStatus', {});
+    const elsewhere = HsmClusters.flatMap(({ ClusterId, Elsewhere }) => (Elsewhere ? ClusterId : []));
+    if (elsewhere.length > 0)
+      printNotice(`A lone snapshot has no keys of HSMs on other machines: ${elsewhere.join(', ')}.`);
     for (const line of done.Losses) printNotice(line);
     if (done.Losses.length > 0) process.exitCode = EXIT_INCOMPLETE;
   });

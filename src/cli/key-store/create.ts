@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { type Command, Option } from 'commander';
-import { secretsLocations, secretsTagCommand } from '../../core/secrets-tag.ts';
+import type { Command } from 'commander';
+import { secretsTagCommand } from '../../core/secrets-tag.ts';
 import * as kms from '../../core/shapes/kms.ts';
 import { randomPassword } from '../../hsm/client/password.ts';
 import { ApiClient } from '../api-client.ts';
@@ -17,6 +17,7 @@ import { addTaskOptions, finishTask, showStep, withTaskLock } from '../task.ts';
 import { writeState } from '../user-state.ts';
 import { adminSessions, describeCluster, PASSWORD_HELP } from './cluster.ts';
 import { connectStore } from './connect.ts';
+import { addMachineOptions, requireReachableHsms } from './machine-options.ts';
 import { type ClusterOptions, findOrCreateCluster, requireDevice, setUpCluster } from './new-cluster.ts';
 import { type DescribedKeyStore, findStore, storeResult } from './store.ts';
 
@@ -29,14 +30,8 @@ export function registerCreate(keyStore: Command): void {
       '--secrets <folder>',
       'where to write the cluster’s secrets (default: ~/lockholm-secrets)',
       parsePath,
-    )
-    .addOption(
-      new Option(
-        '--secrets-on <machine>',
-        'where that folder is, for the custody report (default: detected)',
-      ).choices(secretsLocations),
-    )
-    .option('--hsms-on <host>', 'the machine of the HSMs, or several with commas, unless it is this one')
+    );
+  addMachineOptions(command)
     .option(
       '--device <name>',
       'generate and use its keys inside this PKCS#11 device: docs/operate/devices.md',
@@ -76,6 +71,7 @@ async function createStore(
   if (found !== undefined && options.device !== undefined)
     requireDevice(await describeCluster(api, found.CloudHsmClusterId), options.device);
   if (found !== undefined && !existsSync(unfinished)) return found;
+  if (found === undefined) await requireReachableHsms(api, options);
   // A missing PIN is noticed before anything is created.
   const pin =
     found === undefined && options.device !== undefined ? await readPin(options.pinFile) : undefined;
@@ -119,5 +115,5 @@ To check a copy:
 Once the folder is deleted here, record that for the custody report:
   ${withTarget(secretsTagCommand(profile.clusterId, 'elsewhere', region), { ...target, region: undefined })}
 After a restart of the HSMs:
-  lockholm hsm unlock --cluster-id ${profile.clusterId}`;
+  ${commandLine(target, 'key-store', 'restore', profile.keyStore ?? profile.clusterId)}`;
 }

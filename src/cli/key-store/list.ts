@@ -4,6 +4,7 @@ import type { CustomKeyStoresListEntry as Store } from '../../core/shapes/kms.ts
 import { UNLOCK_COMMAND } from '../../hsm/client/address.ts';
 import { expiryOf } from '../../hsm/protocol/chain.ts';
 import { ApiClient } from '../api-client.ts';
+import { commandLine } from '../command-line.ts';
 import { expiryText, expiryWarning } from '../hsm/certificate/expiry.ts';
 import { print, printJson, printNotice, printTable } from '../output.ts';
 import { addTaskOptions, allPages, ignoreError, type TaskOptions } from '../task.ts';
@@ -28,7 +29,16 @@ export function registerList(keyStore: Command): void {
           store.CloudHsmClusterId ?? store.XksProxyConfiguration?.UriEndpoint,
           store.ConnectionState,
           expires === undefined ? undefined : expiryText(expires),
-          [store.ConnectionErrorCode, ...(cluster ? problemsOf(cluster, expires) : [])]
+          [
+            store.ConnectionErrorCode,
+            ...(cluster
+              ? problemsOf(
+                  cluster,
+                  commandLine(options, 'key-store', 'restore', store.CustomKeyStoreName ?? ''),
+                  expires,
+                )
+              : []),
+          ]
             .filter(Boolean)
             .join('; '),
         ].map((cell) => cell || '-');
@@ -54,10 +64,14 @@ function expiryOfStore({ TrustAnchorCertificate: trustAnchor }: Store, cluster?:
   return certificate && trustAnchor ? expiryOf({ certificate, trustAnchor }) : undefined;
 }
 
-function problemsOf({ ClusterId = '', Hsms = [], StateMessage }: cloudhsm.Cluster, expires = Infinity) {
+function problemsOf(
+  { ClusterId = '', Hsms = [], StateMessage }: cloudhsm.Cluster,
+  unlock: string,
+  expires = Infinity,
+) {
   const { length: locked } = Hsms.filter((hsm) => hsm.StateMessage?.includes(UNLOCK_COMMAND));
   return [
-    locked > 0 && `${locked} of ${Hsms.length} HSMs locked: ${UNLOCK_COMMAND} --cluster-id ${ClusterId}`,
+    locked > 0 && `${locked} of ${Hsms.length} HSMs locked: ${unlock}`,
     locked === 0 && expires > Date.now() && StateMessage,
     expiryWarning(expires, ClusterId),
   ];

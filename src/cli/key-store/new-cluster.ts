@@ -5,7 +5,7 @@ import { readFile, rename } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { DEVICE_TAG } from '../../core/device-tag.ts';
 import { assertDefined } from '../../core/ids.ts';
-import { SECRETS_TAG, type SecretsLocation } from '../../core/secrets-tag.ts';
+import { SECRETS_TAG } from '../../core/secrets-tag.ts';
 import * as cloudhsm from '../../core/shapes/cloudhsmv2.ts';
 import { addressText } from '../../hsm/client/address.ts';
 import { certifyCluster } from '../../hsm/client/one-time-ca.ts';
@@ -41,12 +41,11 @@ import {
   requireProfile,
   trustedAddress,
 } from './cluster.ts';
+import type { MachineOptions } from './machine-options.ts';
 import { locateThisMachine } from './secrets-location.ts';
 
-export interface ClusterOptions extends AdminOptions {
+export interface ClusterOptions extends AdminOptions, MachineOptions {
   readonly secrets?: string;
-  readonly secretsOn?: SecretsLocation;
-  readonly hsmsOn?: string;
   readonly device?: string;
   readonly pinFile?: string;
 }

@@ -3,13 +3,9 @@
  * changes nothing. Each later step reads the current state first, so an interrupted run continues.
  */
 import { rm } from 'node:fs/promises';
-import { type Command, Option } from 'commander';
-import {
-  SECRETS_TAG,
-  type SecretsLocation,
-  secretsLocations,
-  secretsTagCommand,
-} from '../../core/secrets-tag.ts';
+import { dirname } from 'node:path';
+import type { Command } from 'commander';
+import { SECRETS_TAG, secretsTagCommand } from '../../core/secrets-tag.ts';
 import * as cloudhsm from '../../core/shapes/cloudhsmv2.ts';
 import * as model from '../../core/shapes/lockholm.ts';
 import { addressText } from '../../hsm/client/address.ts';
@@ -19,6 +15,7 @@ import { Failure } from '../failure.ts';
 import {
   ADMIN,
   anchorPath,
+  existingFile,
   readClusterProfile,
   requireClusterId,
   saveClusterProfile,
@@ -33,6 +30,7 @@ import { addTaskOptions, showStep, type TaskOptions, withTaskLock } from '../tas
 import { readState, writePrivateFile, writeState } from '../user-state.ts';
 import { type AsAdmin, describeCluster, requireProfile, selectHsms } from './cluster.ts';
 import { connectStore } from './connect.ts';
+import { addMachineOptions, type MachineOptions } from './machine-options.ts';
 import { isIssuedBy, keysText, type OpenedBackup, openNewestBackup } from './newest-backup.ts';
 import { type Opening, openHsms } from './open-hsms.ts';
 import { type ClusterSecrets, readClusterSecrets, SECRETS_HELP } from './secrets.ts';
@@ -44,9 +42,7 @@ export interface BackupSourceOptions extends TaskOptions {
   readonly from?: string;
 }
 
-export interface RestoreOptions extends BackupSourceOptions {
-  readonly hsmsOn?: string | undefined;
-  readonly secretsOn?: SecretsLocation;
+export interface RestoreOptions extends BackupSourceOptions, MachineOptions {
   readonly yes?: boolean;
   /** The zones in which this machine gets HSMs. Default: all. */
   readonly zones?: readonly string[] | undefined;
@@ -80,15 +76,8 @@ export function registerRestore(keyStore: Command): void {
     .command('restore')
     .argument('<name>', 'the name of the key store, or the id of a cluster')
     .description('unlock its HSMs, or replace lost ones from the server’s backup, and connect it again')
-    .option('--secrets <folder>', SECRETS_HELP, parsePath)
-    .addOption(
-      new Option(
-        '--secrets-on <machine>',
-        'where that folder is, for the custody report (default: detected)',
-      ).choices(secretsLocations),
-    )
-    .option('--hsms-on <host>', 'the machine of the HSMs, or several with commas, unless it is this one')
-    .option('--yes', 'do not ask if the backup lacks keys');
+    .option('--secrets <folder>', SECRETS_HELP, parsePath);
+  addMachineOptions(command).option('--yes', 'do not ask if the backup lacks keys');
   addTaskOptions(command).action(async (name: string, options: RestoreOptions) => {
     const api = await ApiClient.open(options);
     const clusterId = await clusterNamed(api, name);
@@ -115,18 +104,24 @@ export async function planRestore(
   api: ApiClient,
   clusterId: string,
   lost: readonly string[],
-  { secrets: folder = defaultSecretsFolder(), from }: Pick<RestoreOptions, 'secrets' | 'from'>,
+  { secrets: folder, from }: Pick<RestoreOptions, 'secrets' | 'from'>,
 ): Promise<RestorePlan> {
   const cluster = await describeCluster(api, requireClusterId(clusterId));
   if (!isActivated(cluster))
     throw new Failure(`The cluster ${clusterId} is ${cluster.State}, so it has no keys.`);
-  const secrets = await readClusterSecrets(folder, clusterId);
+  const secrets = await readClusterSecrets(folder ?? (await usualSecretsFolder(clusterId)), clusterId);
   const hasHsm = cluster.Hsms?.some(({ HsmId = '' }) => !lost.includes(HsmId));
   const backup = hasHsm ? undefined : await openNewestBackup(api, clusterId, secrets, from);
   const certificate = cluster.Certificates?.ClusterCertificate ?? '';
   if (backup?.blob === undefined && !isIssuedBy(certificate, secrets.trustAnchor))
     throw new Failure(`customerCA.crt is not the CA that ${clusterId} has now.`);
   return { api, clusterId, cluster, secrets, lost, backup };
+}
+
+/** `key-store create` may have been given another folder than the default. */
+async function usualSecretsFolder(clusterId: string): Promise<string> {
+  const saved = existingFile((await readClusterProfile(clusterId))?.unlockCodeFile);
+  return saved === undefined ? defaultSecretsFolder() : dirname(saved);
 }
 
 export const isActivated = ({ State }: cloudhsm.Cluster): boolean =>

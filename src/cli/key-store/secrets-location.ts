@@ -17,7 +17,7 @@ export async function locateThisMachine(server: string, hsm: string): Promise<Se
   );
 }
 
-async function isLocal(host: string): Promise<boolean> {
+export async function isLocal(host: string): Promise<boolean> {
   const found = await lookup(host.replace(/^\[|\]$/g, ''), { all: true }).catch(() => []);
   return found.some(({ address }) => isOwnAddress(address));
 }

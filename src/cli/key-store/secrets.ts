@@ -37,7 +37,7 @@ export async function readClusterSecrets(given: string, clusterId: string): Prom
     (await readFileIfExists(join(folder, 'customerCA.crt')));
   if (trustAnchor === undefined)
     throw new Failure(
-      `${given} does not have the secrets of ${clusterId}: its customerCA.crt is missing.`,
+      `${given} does not have the secrets of ${clusterId}, such as customerCA.crt: name the folder that has them.`,
       EXIT_USAGE,
     );
   const unlockCodeFile = existingFile(join(folder, 'unlock-code.txt'));

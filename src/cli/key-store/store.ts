@@ -42,9 +42,9 @@ export async function requireStore(api: ApiClient, name: string): Promise<Descri
 export const settledStore = (api: ApiClient, name: string): Promise<DescribedKeyStore> =>
   poll(
     () => requireStore(api, name),
-    ({ ConnectionState: state, CloudHsmClusterId: id }) =>
+    ({ ConnectionState: state }) =>
       state === 'CONNECTING' || state === 'DISCONNECTING'
-        ? `The key store is ${state}. If an HSM is locked: lockholm hsm unlock --cluster-id ${id}\nIf one is lost for good: lockholm hsm give-up HSM-ID`
+        ? `The key store is ${state}. If an HSM is locked: ${commandLine(api.target, 'key-store', 'restore', name)}\nIf one is lost for good: lockholm hsm give-up HSM-ID`
         : undefined,
   );
 

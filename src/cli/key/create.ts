@@ -44,10 +44,7 @@ async function warnIfNotBackedUp(api: ApiClient, { keyStore, externalKey }: Opti
   const backup = await api
     .call(model, 'DescribeKeyBackup', store ? { ClusterId: store.CloudHsmClusterId } : {})
     .catch(() => undefined);
-  if (backup?.Problem !== undefined)
-    printNotice(
-      `No backup on another disk has this key. If the key is lost, so is all data under it. ${backup.Problem}`,
-    );
+  if (backup?.Problem !== undefined) printNotice(`This key is on one disk only. ${backup.Problem}`);
 }
 
 function parseDays(given: string): number {

@@ -486,6 +486,7 @@ export interface HsmMachine {
 
 export interface ListHsmMachinesResponse {
   readonly Machines: readonly HsmMachine[];
+  readonly UsesServerHsms?: boolean | undefined;
 }
 
 export interface ListKeyDependentsRequest {
@@ -1322,7 +1323,7 @@ const hsmMachines: Shape = { type: 'list', member: hsmMachine };
 
 const listHsmMachinesResponse: StructureShape = {
   type: 'structure',
-  members: { Machines: hsmMachines },
+  members: { Machines: hsmMachines, UsesServerHsms: flag },
   required: ['Machines'],
 };
 

@@ -60,8 +60,6 @@ export interface ClusterParts {
   /** Returns the state that an HSM last reported, or undefined if it is unknown. */
   readonly stateOf: (hsmId: string) => HsmState | undefined;
   readonly isUnattended: (hsmId: string) => boolean;
-  /** Polls an HSM for its state. Does nothing if the HSM does not respond. */
-  readonly refreshStatus: (hsmId: string) => Promise<void>;
   readonly machine: () => Promise<Machine>;
   /** Returns the ids of HSM backups that a server backup contains, even if the originals were deleted. */
   readonly copied: () => Promise<ReadonlySet<string>>;
@@ -72,7 +70,7 @@ export interface ClusterParts {
   readonly moreMachines?: readonly string[];
   /** Whether the HSM host with this machine id was reached at a local address. */
   readonly isOtherHere: (machine: string) => boolean;
-  /** services/cloudhsm/cluster/exports.ts, `recordExportsForReport`. */
+  /** Polls the HSMs for their state, and records their exports. See `ReportReadings.read`. */
   readonly recordExports: (cluster: ClusterRecord) => Promise<boolean>;
 }
 
@@ -185,7 +183,6 @@ export class Clusters implements HsmFacts {
     const all = await valuesOf(this.#parts.rows, clusterTable);
     // Exports from an HSM are recorded before the HSM is removed.
     const running = all.filter(({ state, hsms }) => state === 'ACTIVE' && hsms.length > 0);
-    await Promise.all(running.flatMap(({ hsms }) => hsms.map(({ id }) => this.#parts.refreshStatus(id))));
     const exportsRecorded = await Promise.all(running.map((cluster) => this.#parts.recordExports(cluster)));
     const silent = running.filter((_, index) => !exportsRecorded[index]);
     return new Map(

@@ -30,7 +30,6 @@ export function remoteSources(
     stateOf: blocking('stateOf'),
     isUnattended: blocking('isUnattended'),
     isOtherHere: blocking('isOtherHere'),
-    refreshStatus: later('refreshStatus'),
     machine: later('clusterMachine'),
     copied: later('copied'),
     serverBackups: later('serverBackups'),

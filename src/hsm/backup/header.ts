@@ -77,6 +77,12 @@ export function headerOfBackup(start: Buffer): Buffer | undefined {
   return Buffer.concat([MAGIC, writer.take()]);
 }
 
+/** Returns the cluster that a backup names, unverified, or undefined if the bytes are not the start of a backup. */
+export function originOfBackup(start: Buffer): Pick<Signed, 'clusterId' | 'clusterCertificate'> | undefined {
+  const whole = headerOfBackup(start);
+  return whole && header.read(new Reader(whole, MAGIC.length));
+}
+
 /** Whether the header belongs to a backup under this key. */
 export function isHeaderAuthentic({ mac, ...signed }: BackupHeader, key: KeyObject): boolean {
   const expected = macOf(signed, key);

@@ -14,9 +14,13 @@ export const UNLOCK_COMMAND = 'lockholm hsm unlock';
 export const unlockCommand = (addresses: readonly HsmAddress[]): string =>
   [UNLOCK_COMMAND, ...addresses.map((address) => `--hsm ${addressText(address)}`)].join(' ');
 
-/** The command with which a tenant opens the HSMs of a key store after a restore. It needs no saved profile. */
+/** The command with which a tenant opens the HSMs of a key store. It finds their addresses, and asks for missing secrets. */
+export const openStoreCommand = (clusterId: string, region: string): string =>
+  `lockholm key-store restore ${clusterId} --region ${region}`;
+
+/** The same after a restore of the server, for a machine without a saved profile. */
 export const restoreCommand = (clusterId: string, region: string): string =>
-  `lockholm key-store restore ${clusterId} --region ${region} --secrets FOLDER`;
+  `${openStoreCommand(clusterId, region)} --secrets FOLDER`;
 
 /** The command that ends the outage of a cluster whose certificate has expired. It needs an administrator's password. */
 export const RENEW_COMMAND = 'lockholm hsm certificate renew';

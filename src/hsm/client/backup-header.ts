@@ -1,2 +1,2 @@
-/** The server cuts the header from an image, and needs nothing else of a backup's format. */
-export { headerOfBackup } from '../backup/header.ts';
+/** The server and the hosts read the header of an image, and need nothing else of a backup's format. */
+export { headerOfBackup, originOfBackup } from '../backup/header.ts';

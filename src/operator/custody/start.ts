@@ -6,7 +6,6 @@ import { declarationsIn } from '../../custody/declarations.ts';
 import { withNodes } from '../../custody/node-hosts.ts';
 import { CustodyThread } from '../../custody/thread/client.ts';
 import type { FrontSources } from '../../custody/thread/messages.ts';
-import { HsmError } from '../../hsm/protocol/errors.ts';
 import { modes } from '../../hsm/protocol/values.ts';
 import { gapWarnings } from '../../log/history/gaps.ts';
 import { newLogWarnings } from '../../log/identity.ts';
@@ -18,8 +17,7 @@ import type { Rows } from '../../platform/database/rows-contract.ts';
 import { hasOverdueJob } from '../../platform/jobs/job-record.ts';
 import type { ServiceHost } from '../../platform/service/host.ts';
 import type { Domain } from '../../seal/domain-keys/domain.ts';
-import type { CloudHsm } from '../../services/cloudhsm/index.ts';
-import { cloudHsmService, recordExportsForReport } from '../../services/cloudhsm/index.ts';
+import { cloudHsmService, ReportReadings } from '../../services/cloudhsm/index.ts';
 import { volumeMachines } from '../../services/ec2/index.ts';
 import { DESTROY, ERASE, EXPIRE } from '../../services/kms/index.ts';
 import { lockholmService } from '../../services/lockholm/index.ts';
@@ -64,6 +62,7 @@ async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<Fron
   const { data } = settings;
   const cloudHsm = await host.use(cloudHsmService);
   const { s3 } = await host.use(s3Service);
+  const readings = new ReportReadings(cloudHsm);
   const now = () => clock.now();
   const machine = async () => ({
     volumeMachines: await volumeMachines(rows),
@@ -86,8 +85,7 @@ async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<Fron
       cloudHsm.host.remote.some(({ machineId, isAtOwnAddress }) => machineId === id && isAtOwnAddress),
     stateOf: (id) => cloudHsm.host.state(id),
     isUnattended: (id) => modes[cloudHsm.host.status(id)?.mode ?? 0] === 'unattended',
-    refreshStatus: (hsmId) => refreshHsmStatus(hsmId, cloudHsm),
-    recordExports: (cluster) => recordExportsForReport(cluster, cloudHsm),
+    recordExports: (cluster) => readings.read(cluster),
   };
   const all: FrontSources['all'] = {
     rows,
@@ -120,14 +118,6 @@ async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<Fron
     tree: front.tree,
   };
   return { all, clusters };
-}
-
-async function refreshHsmStatus(hsmId: string, { host }: CloudHsm): Promise<void> {
-  try {
-    await host.call('describe', { hsmId });
-  } catch (error) {
-    if (!(error instanceof HsmError)) throw error;
-  }
 }
 
 /**

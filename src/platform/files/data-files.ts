@@ -23,6 +23,8 @@ export const erasureFailedPath = (data: string): string => join(data, 'erasure-f
 export const laterCallsPath = (data: string): string => join(data, 'later-calls.jsonl');
 /** The new keys and key material that are not in the backup repository yet. */
 export const unsavedKeysPath = (data: string): string => join(data, 'unsaved-keys.json');
+/** The newest images of HSMs on tenants' machines (docs/internals/formats/hsm-image.md). */
+export const spareImagesPath = (data: string): string => join(data, 'spare-images');
 /** How far the server had come when this node last saw it (docs/internals/formats/history.md). */
 export const historyPath = (data: string): string => join(data, 'history.json');
 /** Exists from `lockholm recover` until the front has acted on the operator's choice. */

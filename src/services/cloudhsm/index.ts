@@ -61,7 +61,7 @@ export const cloudHsmService = defineService({
 
 export { type BackupRecord, hsmBackupTable, remoteCopiesOf } from './backup.ts';
 export type { CloudHsm } from './cloudhsm.ts';
-export { recordExportsForReport } from './cluster/exports.ts';
+export { ReportReadings } from './cluster/report-readings.ts';
 export {
   ageInHours,
   type ClusterRecord,

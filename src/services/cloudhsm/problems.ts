@@ -24,10 +24,10 @@ export const cloudHsmProblems: Problems<Awaited<ReturnType<typeof startCloudHsm>
     ClusterUnavailable: {
       level: 'degraded',
       minutes: 2,
-      summary: 'An HSM cluster is locked or does not run, so KMS keys in it cannot be used.',
+      summary: 'No HSM of a cluster runs, so KMS keys in it cannot be used.',
       advice:
         '`lockholm status` shows the state of each HSM and the command that fixes it. ' +
-        'After a restart, attended HSMs need the unlock code of their tenant.',
+        'A cluster that waits for the unlock code of its tenant, or is on machines of its tenant, does not count.',
       detect: ({ reconciler }) => listed(reconciler.degraded),
     },
     DeviceUnusable: {
@@ -43,7 +43,7 @@ export const cloudHsmProblems: Problems<Awaited<ReturnType<typeof startCloudHsm>
     HsmUnavailable: {
       level: 'warning',
       minutes: 10,
-      summary: 'An HSM is locked, halted, erased, unreachable, out of disk space or without its device.',
+      summary: 'An HSM is halted, erased, unreachable, out of disk space or without its device.',
       advice:
         'Its cluster works as long as another HSM is active. `lockholm status` shows the cause and the command that fixes it.',
       detect: (_, inventory) => idsWhere(inventory?.hsms, ({ isFaulty }) => isFaulty),

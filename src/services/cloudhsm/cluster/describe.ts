@@ -78,6 +78,10 @@ export const isUsable = (hsm: HsmRecord, host: HsmHosts): boolean =>
 export const isServing = (cluster: ClusterRecord, hsm: HsmRecord, host: HsmHosts): boolean =>
   isUsable(hsm, host) && !hasExpired(cluster);
 
+/** Whether the HSM waits for a secret that only its tenant has. */
+export const awaitsUnlockCode = ({ start }: ClusterRecord, { id }: HsmRecord, host: HsmHosts): boolean =>
+  start === 'attended' && host.state(id) === 'locked';
+
 export const hasUsableHsm = ({ hsms }: ClusterRecord, host: HsmHosts): boolean =>
   hsms.some((hsm) => isUsable(hsm, host));
 

@@ -28,7 +28,7 @@ import { eventOf } from './progress.ts';
 const MAX_PAGES = 10_000;
 /** A job that removes an HSM occupies one of the few slots that all accounts share. */
 const LAST_READING_MS = 120_000;
-/** The operator's report reads the HSMs of all accounts, and other reports wait for it. */
+/** A reading for a report may outlast the report (report-readings.ts), but not for ever. */
 const REPORT_READING_MS = 20_000;
 
 /** One attempt to read the lists of one HSM. */

@@ -11,12 +11,12 @@ import { isConflict } from '../../../platform/database/conflict.ts';
 import type { Term } from '../../../platform/database/leader.ts';
 import { remoteCopiesOf } from '../backup.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
-import { clusterTable, locationOf, type StoredCluster } from '../cluster.ts';
+import { clusterTable, type HsmRecord, locationOf, type StoredCluster } from '../cluster.ts';
 import { isTenantMachine } from '../machines/machine.ts';
 import { machineProblem } from '../rules/machine.ts';
 import { AuditHeads } from './audit-heads.ts';
 import { eraseLeftBackups } from './backup-jobs.ts';
-import { hasUsableHsm } from './describe.ts';
+import { awaitsUnlockCode, hasUsableHsm } from './describe.ts';
 import { recordExports } from './exports.ts';
 import { eraseLostHsm } from './jobs.ts';
 import { progressOf } from './progress.ts';
@@ -51,7 +51,7 @@ export class Reconciler {
   readonly #clusterOf = new Map<string, string>();
   /** The number of recorded exports and unwrapped keys, keyed by cluster. */
   readonly #exports = new Map<string, number>();
-  /** Row ids of clusters without an active HSM. */
+  /** Row ids of clusters without an active HSM, unless only their tenant can change that. */
   readonly #degraded = new Set<string>();
   /** The ids of HSMs that reported tampering, by the row id of their cluster. */
   readonly #tampered = new Map<string, readonly string[]>();
@@ -181,8 +181,10 @@ export class Reconciler {
       this.#clusterOf.set(hsm.id, id);
       host.follow(hsm.id, locationOf(cluster, hsm));
     }
-    if (cluster.state === 'ACTIVE' && cluster.hsms.length > 0 && !hasUsableHsm(cluster, host))
-      this.#degraded.add(id);
+    const isOnOwnMachine = (hsm: HsmRecord) => isTenantMachine(locationOf(cluster, hsm).machine);
+    const needsTenant =
+      cluster.hsms.some((hsm) => awaitsUnlockCode(cluster, hsm, host)) || cluster.hsms.every(isOnOwnMachine);
+    if (cluster.state === 'ACTIVE' && !hasUsableHsm(cluster, host) && !needsTenant) this.#degraded.add(id);
     else this.#degraded.delete(id);
     this.#noteTampering(stored);
     this.#parts.images.refresh(cluster);

@@ -21,6 +21,11 @@ export interface StoredImage extends ClusterImage {
   readonly copy: string;
 }
 
+export interface ImageWithBytes {
+  readonly image: ClusterImage;
+  readonly bytes: Buffer;
+}
+
 /** Whether the image has all of these changes, which are counted by HSM id. */
 export const hasChanges = ({ content }: ClusterImage, changes: Readonly<Record<string, number>>): boolean =>
   Object.entries(changes).every(([id, made]) => made <= (content.changes[id] ?? 0));
@@ -34,8 +39,11 @@ export interface ImageRepository {
   readonly isFailing: boolean;
   /** Whether it would be lost with the disk of the server's data. */
   readonly isOnDataDisk: boolean;
-  /** Returns bytes of a copy, fewer at its end. Resolves with undefined if the copy is damaged or cannot be read. */
-  read(copy: string, at: number, size: number): Promise<Buffer | undefined>;
+  /**
+   * Returns bytes of a copy, fewer at its end. Resolves with undefined if the copy is damaged or cannot be read. Parties
+   * take turns, and one with too many open reads gets ThrottlingException.
+   */
+  read(party: string, copy: string, at: number, size: number): Promise<Buffer | undefined>;
   /** Starts a point soon, if this node writes the repository. */
   wake(): void;
 }

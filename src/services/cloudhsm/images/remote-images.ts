@@ -15,6 +15,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Clock } from '../../../core/clock.ts';
 import { ServiceError } from '../../../core/errors.ts';
 import { MIB } from '../../../core/lru-cache.ts';
+import { SERVER } from '../../../core/party.ts';
 import { TokenBucket } from '../../../core/token-bucket.ts';
 import { HsmError } from '../../../hsm/protocol/errors.ts';
 import { PART } from '../../../hsm-host/backup-files.ts';
@@ -22,7 +23,14 @@ import type { HsmHosts } from '../../../hsm-host/hosts.ts';
 import { changesOf } from '../cluster/changes.ts';
 import { type ClusterRecord, locationOf } from '../cluster.ts';
 import { newId } from '../ids.ts';
-import { type ClusterImage, hasChanges, type ImageRepository, type StoredImage } from './image.ts';
+import {
+  type ClusterImage,
+  hasChanges,
+  type ImageRepository,
+  type ImageWithBytes,
+  type StoredImage,
+} from './image.ts';
+import type { SpareImages } from './spare-images.ts';
 
 /** Every image stays in the repository for days. In bytes, this lets an account add about 1 GiB a day. */
 const RATION = { burst: 128 * MIB, perSecond: 12 * 1024 };
@@ -33,18 +41,13 @@ const POLL_MS = 20;
 const RETRY_MS = 1000;
 const TOO_MANY = 'the account has sent too many images, and must wait';
 
-const NO_REPOSITORY = 'The server has no backup repository. Its operator sets one up: docs/operate/backup.md';
+const NO_REPOSITORY = 'The server has no backup: docs/operate/backup.md';
 const FAILING = "The server's backup is failing. Its operator can find the reason with: lockholm status";
 const SAME_DISK = "The server's backup is on the same disk as its data.";
 const NO_IMAGE =
   "The server's backup has no image of the HSMs, and gets none until one is running and unlocked.";
 const NO_TARGET =
   'The machine of the HSMs sends no backup. Start lockholm hsm host there with --recovery-key FILE, or on a machine of the operator with --backup-to-server.';
-
-interface Fetched {
-  readonly image: ClusterImage;
-  readonly bytes: Buffer;
-}
 
 interface Parts {
   readonly host: HsmHosts;
@@ -54,9 +57,11 @@ interface Parts {
 export class RemoteImages {
   /** Undefined if the server has none. */
   repository: ImageRepository | undefined;
+  /** Undefined until the data folder is known. */
+  spares: SpareImages | undefined;
   readonly #parts: Parts;
   /** The following are keyed by cluster id. */
-  readonly #fetched = new Map<string, Fetched>();
+  readonly #fetched = new Map<string, ImageWithBytes>();
   readonly #fetching = new Set<string>();
   readonly #failures = new Map<string, { readonly message: string; readonly at: number }>();
   /** The image that was last given to a point, which the repository may not show yet. */
@@ -76,8 +81,8 @@ export class RemoteImages {
   }
 
   /** See `ImageRepository.read`. */
-  async read({ copy }: StoredImage, at: number, size: number): Promise<Buffer | undefined> {
-    return this.repository?.read(copy, at, size);
+  async read(party: string, { copy }: StoredImage, at: number, size: number): Promise<Buffer | undefined> {
+    return this.repository?.read(party, copy, at, size);
   }
 
   /** Returns why new keys are not backed up, and what to do. Without a cluster, they are the server's own. */
@@ -125,24 +130,26 @@ export class RemoteImages {
     );
   }
 
-  /** Returns the image for a point: one that has arrived, which `save` must copy, or else the `known` one. */
+  /** Returns the image for a point: one that has arrived, or the `known` one, or the spare. `save` must copy a new one. */
   async take<Saved extends ClusterImage>(
     cluster: ClusterRecord,
     known: Saved | undefined,
     save: (image: ClusterImage, bytes: Buffer) => Promise<Saved>,
   ): Promise<Saved | undefined> {
     const fetched = this.#fetched.get(cluster.id);
-    const image = fetched === undefined ? known : await save(fetched.image, fetched.bytes);
+    const added = fetched ?? (await this.spares?.newerThan(known, cluster.id));
+    const image = added === undefined ? known : await save(added.image, added.bytes);
     if (this.#fetched.get(cluster.id) === fetched) this.#fetched.delete(cluster.id);
     this.#taken.set(cluster.id, image);
     this.refresh(cluster);
     return image;
   }
 
-  /** On the leader, fetches an image in the background if the cluster has changed since the last. Never throws. */
+  /** In the background, updates the spare, and on the leader fetches an image if the cluster has changed. Never throws. */
   refresh(cluster: ClusterRecord): void {
     const { id, account, state, hsms } = cluster;
     const { host } = this.#parts;
+    this.#updateSpare(cluster);
     if (state !== 'ACTIVE') this.#fetched.delete(id);
     if (state !== 'ACTIVE' || this.repository === undefined || !host.isLeading || this.#fetching.has(id))
       return;
@@ -170,6 +177,16 @@ export class RemoteImages {
       // A change may have been reported in the meantime.
       this.refresh(cluster);
     });
+  }
+
+  /** Without a repository, the spare of a running cluster would come to have keys that were deleted since. */
+  #updateSpare(cluster: ClusterRecord): void {
+    if (cluster.elsewhere === undefined) return;
+    const isObsolete =
+      cluster.state !== 'ACTIVE' || (this.repository === undefined && this.#sourcesOf(cluster).length > 0);
+    const image = isObsolete ? undefined : this.newestOf(cluster.id);
+    if (isObsolete || image !== undefined)
+      void this.spares?.update(cluster.id, image, (each) => this.read(SERVER, each, 0, each.content.size));
   }
 
   /** Returns the number of keys that all of these HSMs had at their last reports. */

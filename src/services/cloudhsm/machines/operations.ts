@@ -141,7 +141,8 @@ export const listHsmMachines = operation('ListHsmMachines', {
         Clusters: clusters.flatMap((cluster) => clusterOn(value.id, cluster)),
       };
     });
-    return { Machines };
+    const { host } = cloudHsm;
+    return { Machines, UsesServerHsms: host.local !== undefined && host.usableBy(account).length === 0 };
   },
 });
 

@@ -115,7 +115,13 @@ export const getHsmImage = operation('GetHsmImage', {
       return { KeyIds, NewerKeyIds: KeyIds, Problem };
     }
     const { target = 'server', recipient } = image.remote ?? {};
-    const part = await readImage(image, target === 'recovery-key' ? offset : 0, PAGE, images);
+    const part = await readImage(
+      cluster.account,
+      image,
+      target === 'recovery-key' ? offset : 0,
+      PAGE,
+      images,
+    );
     const hasMore = target === 'recovery-key' && offset + PAGE < image.content.size;
     return {
       KeyIds,
@@ -138,8 +144,14 @@ function headerOf(start: Buffer): Buffer {
   return header;
 }
 
-async function readImage(image: StoredImage, at: number, size: number, images: CloudHsm['images']) {
-  const part = await images.read(image, at, size);
+async function readImage(
+  account: string,
+  image: StoredImage,
+  at: number,
+  size: number,
+  images: CloudHsm['images'],
+) {
+  const part = await images.read(account, image, at, size);
   if (part !== undefined) return part;
   throw new ServiceError(
     'ConflictException',
@@ -203,7 +215,7 @@ async function sendImage(image: StoredImage, location: Location, { host, images 
     backupId,
     content: { size },
   } = image;
-  const whole = await readImage(image, 0, size, images);
+  const whole = await readImage(location.account, image, 0, size, images);
   for (let offset = 0; offset < size; offset += PART) {
     const part = whole.subarray(offset, offset + PART);
     await host.callAt(location, 'writeBackup', { backupId, size, offset, part }).catch(explainRefusal);

@@ -9,6 +9,7 @@ import { HsmError } from '../../../hsm/protocol/errors.ts';
 import { hasHsmStore, hsmBackupsPath, IMAGE_BACKUP_ID } from '../../../hsm-host/files.ts';
 import type { RowsChange } from '../../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
+import { spareImagesPath } from '../../../platform/files/data-files.ts';
 import { backupRowId, hsmBackupTable, newBackup } from '../backup.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { backupProblem } from '../cluster/back-up-now.ts';
@@ -17,6 +18,7 @@ import { restoreHsms } from '../cluster/restore-hsms.ts';
 import type { ClusterRecord } from '../cluster.ts';
 import { newId } from '../ids.ts';
 import type { ClusterImage, ImageRepository } from '../images/image.ts';
+import { SpareImages } from '../images/spare-images.ts';
 
 export interface StaleCluster {
   readonly clusterId: string;
@@ -41,6 +43,7 @@ export class ClusterImages {
     this.#data = data;
     this.#scratch = join(hsmBackupsPath(data), IMAGE_BACKUP_ID);
     rmSync(this.#scratch, { force: true });
+    parts.images.spares = new SpareImages(spareImagesPath(data), parts.clock);
   }
 
   /** Makes clusters on other machines send their images to this repository. */

@@ -2,7 +2,7 @@
 
 import type { CloudHsm } from '../cloudhsm.ts';
 import { expiryOfCluster } from '../cluster/certificates.ts';
-import { isUsable } from '../cluster/describe.ts';
+import { awaitsUnlockCode, isUsable } from '../cluster/describe.ts';
 import { hsmProblem } from '../cluster/hsm-problem.ts';
 import { type ClusterRecord, membersOf } from '../cluster.ts';
 
@@ -26,16 +26,19 @@ export async function hsmInventory({ clusters, host, images }: CloudHsm): Promis
       membersOf(cluster).map((hsm) => ({
         id: hsm.id,
         state: host.state(hsm.id) ?? 'unknown',
-        isFaulty: hsm.state === 'ACTIVE' && hsmProblem(cluster, hsm, host) !== undefined,
+        isFaulty:
+          hsm.state === 'ACTIVE' &&
+          hsmProblem(cluster, hsm, host) !== undefined &&
+          !awaitsUnlockCode(cluster, hsm, host),
       })),
     ),
     devices: all
       .filter(({ device, state }) => device !== undefined && state === 'ACTIVE')
       .map((cluster) => ({ id: `${cluster.device} of ${cluster.id}`, state: deviceState(cluster, host) })),
     notBackedUp: all
-      .filter(
-        ({ state, elsewhere, hsms, device }) => state === 'ACTIVE' && elsewhere && hsms.length > 0 && !device,
-      )
+      .filter(({ state, elsewhere, device }) => state === 'ACTIVE' && elsewhere && !device)
+      // The keys of HSMs that were given up are still to be restored.
+      .filter(({ hsms, lost = [] }) => hsms.length + lost.length > 0)
       .filter((cluster) => images.repository !== undefined && images.whyNotBackedUp(cluster) !== undefined)
       .map(({ id }) => id),
     clusters: all

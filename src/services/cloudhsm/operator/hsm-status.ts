@@ -1,11 +1,11 @@
 /** The state of HSM clusters and custom key stores for `lockholm status`, with advice on each problem. */
 
-import { addressText, RENEW_COMMAND } from '../../../hsm/client/address.ts';
+import { addressText, openStoreCommand, RENEW_COMMAND } from '../../../hsm/client/address.ts';
 import { flag, listOf, structure, text, type ValueOf } from '../../../platform/service/operator/shapes.ts';
 import type { ExternalStoreRecord, KeyStoreRecord, KeyStores } from '../../kms/index.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { expiryOfCluster, hasExpired } from '../cluster/certificates.ts';
-import { clusterState, isServing } from '../cluster/describe.ts';
+import { awaitsUnlockCode, clusterState, isServing } from '../cluster/describe.ts';
 import { hsmCommand } from '../cluster/hsm-command.ts';
 import { hsmProblem } from '../cluster/hsm-problem.ts';
 import type { ClusterRecord, HsmRecord } from '../cluster.ts';
@@ -172,8 +172,9 @@ function storeAdvice(
     };
   if (isServed || state === 'DISCONNECTED') return {};
   const command =
-    of?.hsms.length === 0
-      ? `lockholm key-store restore ${of.id} --region ${region}`
+    of !== undefined &&
+    (of.hsms.length === 0 || of.hsms.some((each) => awaitsUnlockCode(of, each, parts.host)))
+      ? openStoreCommand(of.id, region)
       : of?.hsms.map((each) => hsmCommand(of, each, parts)).find((each) => each !== undefined);
   return {
     Problem: `No HSM of its cluster is available, so ${state === 'CONNECTED' ? 'its keys cannot be used' : `it stays ${state}`}.`,

@@ -4,8 +4,7 @@
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import { repeat } from '../../../../core/repeat.ts';
-import { unlockCommand } from '../../../../hsm/client/address.ts';
-import type { HsmAddress } from '../../../../hsm/client/connection.ts';
+import { openStoreCommand } from '../../../../hsm/client/address.ts';
 import { HsmError, type HsmErrorCode } from '../../../../hsm/protocol/errors.ts';
 import type { HsmClusters, HsmMember } from '../../hsm-clusters.ts';
 import type { KeyStoreRecord } from '../../key-store.ts';
@@ -48,7 +47,7 @@ export class StorePool {
   readonly #stopRefreshing: () => void;
   #open: readonly Login[] = [];
   #changed = Promise.withResolvers<void>();
-  #locked: readonly HsmAddress[] = [];
+  #hasLockedHsm = false;
   #refreshing = false;
   #closed = false;
   /** The refusal that ended the pool, if there was one. */
@@ -134,7 +133,7 @@ export class StorePool {
   #failure(): HsmError {
     if (this.#closed) return this.#refused ?? new NotConnected();
     const failures = [...this.#members.values()].flatMap(({ failure }) => failure ?? []);
-    const locked = this.#locked.length > 0 ? allLocked(this.#locked) : undefined;
+    const locked = this.#hasLockedHsm ? allLocked(this.store) : undefined;
     return (
       failures.find(isRefusal) ??
       locked ??
@@ -163,7 +162,7 @@ export class StorePool {
 
   #syncMembers(hsms: readonly HsmMember[]): void {
     if (this.#closed) return;
-    this.#locked = hsms.filter(({ state }) => state === 'locked').map(({ address }) => address);
+    this.#hasLockedHsm = hsms.some(({ state }) => state === 'locked');
     const present = new Map(hsms.map((hsm) => [hsm.id, hsm]));
     for (const [id, member] of this.#members) {
       if (isUnchanged(member.hsm, present.get(id))) continue;
@@ -213,8 +212,8 @@ const isUnchanged = (was: HsmMember, is: HsmMember | undefined): boolean =>
 /**
  * Creates an error that explains how to unlock the HSMs. It reaches the KMS caller, as the tenant has the unlock code.
  */
-const allLocked = (addresses: readonly HsmAddress[]): HsmError =>
+const allLocked = ({ clusterId, region }: KeyStoreRecord): HsmError =>
   new HsmError(
     'state',
-    `its HSMs are locked, as after every restart. To unlock them: ${unlockCommand(addresses)}`,
+    `its HSMs are locked, as after every restart. To unlock them: ${openStoreCommand(clusterId, region)}`,
   );

@@ -1,0 +1,41 @@
+/** The options that say on which machines a store's secrets and HSMs are. */
+import { type Command, Option } from 'commander';
+import { type SecretsLocation, secretsLocations } from '../../core/secrets-tag.ts';
+import * as model from '../../core/shapes/lockholm.ts';
+import type { ApiClient } from '../api-client.ts';
+import { commandLine } from '../command-line.ts';
+import { Failure } from '../failure.ts';
+import { ignoreError } from '../task.ts';
+import { isLocal } from './secrets-location.ts';
+
+export interface MachineOptions {
+  readonly secretsOn?: SecretsLocation;
+  readonly hsmsOn?: string | undefined;
+}
+
+/** The command MUST have just been given `--secrets`, to which the first description refers. */
+export const addMachineOptions = (command: Command): Command =>
+  command
+    .addOption(
+      new Option(
+        '--secrets-on <machine>',
+        'where that folder is, for the custody report (default: detected)',
+      ).choices(secretsLocations),
+    )
+    .option('--hsms-on <host>', 'the machine of the HSMs, or several with commas, unless it is this one');
+
+/** The server's own HSMs listen on loopback addresses. Rejects with a Failure if a new cluster would be out of reach. */
+export async function requireReachableHsms(
+  api: Pick<ApiClient, 'call' | 'endpoint' | 'target'>,
+  { secretsOn }: MachineOptions,
+): Promise<void> {
+  if (secretsOn === 'server' || (await isLocal(api.endpoint.hostname))) return;
+  const listed = await api.call(model, 'ListHsmMachines', {}).catch(ignoreError('AccessDeniedException'));
+  if (listed?.UsesServerHsms)
+    throw new Failure(
+      `The HSMs of ${api.endpoint.hostname} can be reached only from that machine, so nothing was created.\n` +
+        'Ask its operator for an HSM host (docs/use/hsms-on-several-machines.md), or keep the HSMs here. Start this, and try again:\n' +
+        `  ${commandLine({ profile: api.target.profile ?? 'default' }, 'hsm', 'host', '--data', 'hsms')}\n` +
+        'If this is the server’s machine, add --secrets-on server.',
+    );
+}
