@@ -131,9 +131,9 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: An HSM cluster is locked or does not run, so KMS keys in it cannot be used.
-          description: "`lockholm status` shows the state of each HSM and the command that fixes it. After a restart, attended
-            HSMs need the unlock code of their tenant."
+          summary: No HSM of a cluster runs, so KMS keys in it cannot be used.
+          description: "`lockholm status` shows the state of each HSM and the command that fixes it. A cluster that waits for the
+            unlock code of its tenant, or is on machines of its tenant, does not count."
       - alert: LockholmCertificateUnusable
         expr: lockholm_problem{kind="CertificateUnusable"} == 1
         for: 0m
@@ -324,7 +324,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: An HSM is locked, halted, erased, unreachable, out of disk space or without its device.
+          summary: An HSM is halted, erased, unreachable, out of disk space or without its device.
           description: Its cluster works as long as another HSM is active. `lockholm status` shows the cause and the command that
             fixes it.
       - alert: LockholmClusterNotBackedUp
