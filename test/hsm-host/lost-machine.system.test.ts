@@ -9,6 +9,7 @@ import { after, test } from 'node:test';
 import { ApiClient } from '../../src/cli/api-client.ts';
 import { loadProfile } from '../../src/cli/api-profile.ts';
 import { callOperator, callUnchecked } from '../../src/cli/operator-client.ts';
+import { allPages } from '../../src/cli/task.ts';
 import * as cloudhsm from '../../src/core/shapes/cloudhsmv2.ts';
 import * as cloudtrail from '../../src/core/shapes/cloudtrail.ts';
 import * as kms from '../../src/core/shapes/kms.ts';
@@ -184,10 +185,13 @@ test('a key that was seconds old outlasts a move to a bucket and a rotation, and
   await decrypts();
   await (await useNewKey(shop))();
   assert.match(await status(), /given up\. Its machine may still have the keys/);
-  const { Events } = await shop.call(cloudtrail, 'LookupEvents', {
-    LookupAttributes: [{ AttributeKey: 'EventName', AttributeValue: 'GiveUpHsm' }],
+  const LookupAttributes = [{ AttributeKey: 'EventName', AttributeValue: 'GiveUpHsm' }] as const;
+  const events = await allPages(async (NextToken) => {
+    const request = { LookupAttributes, ...(NextToken && { NextToken }) };
+    const page = await shop.call(cloudtrail, 'LookupEvents', request);
+    return [page.Events, page.NextToken];
   });
-  assert.equal(Events?.length, 2);
+  assert.equal(events.length, 2);
 });
 
 test('the command can be repeated, and then only unlocks', async () => {

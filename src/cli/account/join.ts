@@ -96,7 +96,7 @@ async function join(path: string, options: Options): Promise<void> {
   printFacts([
     ['Profile', daily, ...root.map((name) => `${name}, in case the administrator is locked out`)],
     ['Log key', logKey ?? 'none in the file, so the first audit verify trusts the server’s'],
-    ['Next', `delete the file, and try: aws kms list-keys --profile ${daily}`],
+    ['Next', `move the file to a safe place, and try: aws kms list-keys --profile ${daily}`],
   ]);
 }
 

@@ -45,7 +45,8 @@ export async function showPromoted(
     ({ ClusterId, Elsewhere, Start }) =>
       !Elsewhere && Start === 'attended' && KeyStores.some((store) => store.ClusterId === ClusterId),
   );
-  if (waiting.length > 0) print('The owner of each key store opens its HSMs, on this machine:');
+  if (waiting.length > 0)
+    print('The owner of each key store opens its HSMs on this machine, and adds its --profile:');
   for (const { ClusterId, AccountId, Region } of waiting)
     print(`  ${restoreCommand(ClusterId, Region)}  # account ${AccountId}`);
 }

@@ -131,7 +131,7 @@ export const isActivated = ({ State }: cloudhsm.Cluster): boolean =>
 export const planText = ({ clusterId, backup }: RestorePlan): string =>
   backup === undefined
     ? `${clusterId} gets its keys from the HSMs that are left.`
-    : `${clusterId} is restored from ${backup.source}. ${keysText(backup)}`;
+    : `${clusterId} will be restored from ${backup.source}. ${keysText(backup)}`;
 
 /** The lost HSMs MUST have been given up, and a `blob` stored on the machine. Returns what to print. */
 export const restoreCluster = (plan: RestorePlan, options: RestoreOptions): Promise<string> =>

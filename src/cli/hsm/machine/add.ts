@@ -131,7 +131,15 @@ async function addMachine(
     );
   }
   const hsmsOn = isOwnAddress(Address) ? [] : ['--hsms-on', Address, '--secrets-on', 'hsms'];
-  const next = `Next, on this machine:\n  ${commandLine({ profile }, 'key-store', 'create', 'my-store', ...hsmsOn)}`;
+  const unlocks = (machine.Clusters ?? [])
+    .filter(({ HsmIds }) => HsmIds.length > 0)
+    .map(({ ClusterId, Region: region }) =>
+      commandLine({ profile, region }, 'key-store', 'restore', ClusterId),
+    );
+  const next =
+    unlocks.length > 0
+      ? ['To unlock the HSMs here:', ...unlocks].join('\n  ')
+      : `Next, on this machine:\n  ${commandLine({ profile }, 'key-store', 'create', 'my-store', ...hsmsOn)}`;
   return [
     `The server is connected. Your account's new HSMs run here, on the ports from ${Port + 1}.`,
     (await replacement?.restore(Address)) ?? next,

@@ -1,4 +1,5 @@
 /** `lockholm hsm host --restore`: this machine takes the place of a lost one, with all of its clusters. */
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { assertDefined, parseAccountId } from '../../../core/ids.ts';
@@ -42,6 +43,7 @@ const POLL_MS = 500;
  * follow once the host runs: `giveUp` before the machine is added, and `restore` afterwards.
  */
 export async function planMachineRestore(options: MachineRestoreOptions, { data, hostId }: HostFolder) {
+  if (!existsSync(options.restore)) throw new Failure(`The folder ${options.restore} does not exist.`);
   const api = await ApiClient.open(options);
   const zones = options.zones?.split(',');
   const { own, replaced } = await findMachines(api, hostId, zones);
