@@ -23,6 +23,10 @@ interface BackupState {
 /** A repository gets a point every minute, even if nothing changes. A daily snapshot may be two hours late. */
 const STALE_MS = { repository: 3_600_000, snapshot: 26 * 3_600_000 };
 
+/** How long a volume or snapshot may wait for its capture, in milliseconds, given the setting in seconds. */
+export const captureGraceMs = (backupVolumeInterval: number): number =>
+  backupVolumeInterval * 1000 + STALE_MS.repository;
+
 export const backupProblems: Problems<WatchedBackup, BackupState> = {
   async read({ rows, continuous }) {
     const newest = (await listBackups(rows)).findLast(
@@ -61,7 +65,7 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
         'The server retries at each `backup-volume-interval`.',
       detect({ path, suspension, clock, continuous, live, handOver }, state) {
         if (path === null || suspension.isDrill() || handOver.isPaused) return undefined;
-        const oldest = clock.now() - live.current.backupVolumeInterval * 1000 - STALE_MS.repository;
+        const oldest = clock.now() - captureGraceMs(live.current.backupVolumeInterval);
         const known = new Map(continuous?.state.volumes);
         return idsWhere(
           state?.volumes,

@@ -2,26 +2,23 @@
 
 import { spawnSync } from 'node:child_process';
 import { accessSync, constants, statSync } from 'node:fs';
-import { folderRepository } from '../backup/repository/folder.ts';
-import { readIdentity } from '../backup/repository/repository.ts';
 import { messageOf } from '../core/errors.ts';
 import { quoteForShell } from '../core/printable.ts';
 import { checkServerFiles } from '../operator/tls/tls.ts';
-import { isBucketUrl } from '../platform/bucket/settings.ts';
 import { remoteHsmHosts } from '../settings/hsm-hosts.ts';
 import { namedFiles, type Settings } from '../settings/settings.ts';
-import { checkEveryStart, checkSeal, requireWholeFolder } from './preflight.ts';
+import { checkEveryStart, checkRepository, checkSeal, requireWholeFolder } from './preflight.ts';
 
 /** Returns what is wrong, as advice for the operator. It contacts no database, bucket or host, and tries no port. */
 export async function findStartProblems(settings: Settings): Promise<readonly string[]> {
-  const { data, store, backup } = settings;
+  const { data, store } = settings;
   const files = [...namedFiles(settings), ...remoteHsmHosts(settings).map(({ key }) => key)];
   const checks: readonly (() => unknown)[] = [
     () => checkEveryStart(settings),
     () => store === null && requireWholeFolder(data),
     () => checkSeal(settings),
     () => checkServerFiles(settings),
-    () => backup !== null && !isBucketUrl(backup) && checkRepository(backup),
+    () => checkRepository(settings),
     ...files.map((path) => () => requireReadable(path, data)),
   ];
   const results = await Promise.allSettled(checks.map(async (check) => check()));
@@ -46,8 +43,3 @@ function requireReadable(path: string, data: string): void {
     `The server's user cannot read ${path}. Check the folders above it, and run: chown ${uid} ${quoteForShell(path)}`,
   );
 }
-
-const checkRepository = (path: string): Promise<unknown> =>
-  readIdentity(folderRepository(path)).catch((cause: unknown) => {
-    throw new Error(`backup ${path}: ${messageOf(cause)}`, { cause });
-  });

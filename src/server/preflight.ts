@@ -3,14 +3,18 @@
  * is missing, because recreating that part would hide the loss.
  */
 
-import { existsSync, readdirSync, realpathSync } from 'node:fs';
+import { accessSync, constants, existsSync, readdirSync, realpathSync } from 'node:fs';
 import { type AddressInfo, createServer, type ListenOptions } from 'node:net';
 import { dirname, join } from 'node:path';
 import { isReplacing } from '../backup/recover/replace-data.ts';
+import { folderRepository } from '../backup/repository/folder.ts';
+import { readIdentity } from '../backup/repository/repository.ts';
 import { refuseEarlierFolder } from '../convert/earlier-folder.ts';
+import { messageOf } from '../core/errors.ts';
 import { loadSeal } from '../engine/seal/file.ts';
 import { hsmsPath } from '../hsm-host/files.ts';
 import { readPresharedKey } from '../hsm-host/preshared-key.ts';
+import { isBucketUrl } from '../platform/bucket/settings.ts';
 import { journalPath, nextSealPath, nodePath, storePath } from '../platform/files/data-files.ts';
 import { checkFolderAccess, DataFolderError, hasMarkerFile } from '../platform/files/data-folder.ts';
 import { findTemporaryFolder } from '../platform/files/temporary-folder.ts';
@@ -49,15 +53,44 @@ async function checkInit(path: string): Promise<void> {
 export const holdsData = (data: string): boolean =>
   ['lockholm.db', 'journal'].some((name) => existsSync(join(data, name)));
 
-/** On a first start, checks the seal and the listen address. Rejects with advice for the operator. */
+/** On a first start, checks the seal, the repository and the listen address. Rejects with advice for the operator. */
 export async function checkFirstStart(settings: Settings): Promise<void> {
   const { data, listen } = settings;
   if (hasMarkerFile(data)) return;
   checkSeal(settings);
+  // A server that has data starts without its repository, so that it can still decrypt. A new node may have data.
+  if (settings.store === null && !holdsData(data)) await checkRepository(settings);
   await explainListenError(
     listen,
     listenOn(listen, async (where) => void (await listenOnce(where))),
   );
+}
+
+/** Rejects if the backup is in a folder that has no repository. */
+export async function checkRepository({ backup }: Settings): Promise<void> {
+  if (backup === null || isBucketUrl(backup)) return;
+  await readIdentity(folderRepository(backup)).catch((cause: unknown) => {
+    throw new Error(`backup ${backup}: ${messageOf(cause)}`, { cause });
+  });
+}
+
+/** Throws unless the certificates and keys can be read. Only the front opens them, and checks their content. */
+export function requireTlsFiles({ tlsCert, tlsKey, xksTlsCert, xksTlsKey }: Settings): void {
+  const files = {
+    'tls-cert': tlsCert,
+    'tls-key': tlsKey,
+    'xks-tls-cert': xksTlsCert,
+    'xks-tls-key': xksTlsKey,
+  };
+  for (const [setting, path] of Object.entries(files))
+    try {
+      if (path !== null) accessSync(path, constants.R_OK);
+    } catch (cause) {
+      const problem = existsSync(path ?? '')
+        ? 'this user may not read it'
+        : 'it does not exist, or this user cannot reach it';
+      throw new Error(`--${setting} ${path} cannot be used: ${problem}`, { cause });
+    }
 }
 
 /** Throws unless the seal is valid, or a first start can create it. */

@@ -31,7 +31,13 @@ import { createLog } from '../wire/process-log.ts';
 import { removeAbandonedScratch } from './drill/scratch.ts';
 import type { Addresses } from './ipc.ts';
 import { type NodePlace, placeNodes, superviseNodes } from './local-nodes.ts';
-import { checkEveryStart, checkFirstStart, holdsData, requireWholeFolder } from './preflight.ts';
+import {
+  checkEveryStart,
+  checkFirstStart,
+  holdsData,
+  requireTlsFiles,
+  requireWholeFolder,
+} from './preflight.ts';
 
 const { NODE_EXTRA_CA_CERTS } = process.env;
 const frontEnvironment = {
@@ -66,6 +72,7 @@ export async function serve(
   settingsFile: () => string | undefined,
 ): Promise<RunningServer> {
   await checkEveryStart(settings);
+  requireTlsFiles(settings);
   await checkFirstStart(settings);
   const { data, unlock } = await withDiskSpace(
     settings.data,

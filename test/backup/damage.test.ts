@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { mkdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import fs, { mkdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { ArchiveWriter, openArchive } from '../../src/backup/repository/archive.ts';
@@ -17,6 +17,7 @@ import { openRows } from '../../src/platform/database/rows.ts';
 import { type BackupRecord, hsmBackupTable } from '../../src/services/cloudhsm/backup.ts';
 import { event } from '../audit/sample.ts';
 import { withFaults } from '../support/faults.ts';
+import { failingWith, replaceBuiltin } from '../support/replace-builtin.ts';
 import { FIRST_BYTES, setUp } from './fixture.ts';
 
 const SEGMENT = copyName('journal/000000000000.log');
@@ -89,6 +90,20 @@ test('an unreadable copy costs only its content, and the last complete point is 
   const { losses, lastComplete } = await restore();
   assert.deepEqual([losses, lastComplete], [['the content of note a is missing'], 2]);
   assert.deepEqual((await restore(lastComplete)).losses, []);
+});
+
+test('an I/O error stops a restore and a check, and is not damage', async (t) => {
+  const { file, folder, restore } = await withPoints(t, 2);
+  const { open } = fs;
+  for (const name of [pointName(2), copyName('notes/2')]) {
+    using _failing = replaceBuiltin(fs, 'open', async (...args: Parameters<typeof open>) =>
+      args[0] === file(name) ? failingWith('EIO')() : open(...args),
+    );
+    const expected = { code: 'unavailable', message: /its disk reports an I\/O error/ };
+    await assert.rejects(restore(), expected);
+    await assert.rejects(verifyRepository(folder), expected);
+  }
+  assert.deepEqual((await restore()).losses, []);
 });
 
 test('pending content is a loss once its server has stopped writing', async (t) => {

@@ -109,6 +109,18 @@ test('a running drill keeps its copy, and a start removes the one that a power c
   assert.ok(!existsSync(folder));
 });
 
+test('a volume that is too new for the backup is not proved, and is not called damaged', async () => {
+  succeeded(
+    await site.call('ec2:CreateVolume', { AvailabilityZone: 'us-east-1a', Size: 1, Encrypted: true }),
+  );
+  // The backup has a new key before the call returns, and with it the volume's row.
+  await kms('CreateKey');
+  const { code, stdout, stderr } = await drill();
+  assert.equal(code, 0, stdout + stderr);
+  assert.match(stdout, /volumes without content: 1/);
+  assert.doesNotMatch(stdout, /DAMAGED/);
+});
+
 test('a seal of another server fails the drill', async () => {
   await lockholm(['seal', 'create', path('other')]);
   assert.match((await drill('--seal', path('other'))).stderr, /other does not open the point/);

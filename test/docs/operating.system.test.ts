@@ -94,7 +94,8 @@ test('every command on the page works', { timeout: 300_000 }, async () => {
     assert.equal(outcome.code, 0, `${script}\n${outcome.stdout}\n${outcome.stderr}`);
     output += outcome.stdout;
   };
-  for (const block of shellBlocks(page)) {
+  // test/platforms/units.platform.test.ts runs the blocks that install a service.
+  for (const block of shellBlocks(page).filter((each) => !each.includes('/var/lib/lockholm-seal'))) {
     const [first = '', ...arguments_] = block.split('lockholm serve');
     if (arguments_.length === 0) {
       await run(block);

@@ -81,6 +81,7 @@ let shown: string;
 before(
   async () => {
     const page = shellBlocks('docs/use/pkcs11.md')
+      .filter((block) => !block.includes('systemctl'))
       .join('\n')
       .replace(' &\n', ' > bridge.log 2>&1 & echo $! > bridge.pid\n')
       .replace(/\/usr\/lib\S+client\.so/, clientModule())

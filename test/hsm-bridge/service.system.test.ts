@@ -1,8 +1,8 @@
-/** The bridge as a service: docs/use/pkcs11.md. */
+/** The bridge as a service: docs/use/pkcs11.md. test/platforms/units.platform.test.ts runs its units. */
 import assert from 'node:assert/strict';
-import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { chmodSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, mkdirSync, readFileSync, statSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { after, type TestContext, test } from 'node:test';
@@ -16,7 +16,7 @@ import { clientModule } from '../support/p11-kit.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { PIN } from './application.ts';
 
-await requirePrograms('p11-kit', 'systemd-analyze', 'systemd-socket-activate');
+await requirePrograms('p11-kit', 'systemd-socket-activate');
 const cluster = new TestCluster();
 after(() => cluster.remove());
 const hsm = await cluster.active();
@@ -42,25 +42,6 @@ function start(t: TestContext, program: string, args: readonly string[], env: No
     });
   return (text: string) => cluster.until(async () => printed.includes(text), text);
 }
-
-test('systemd accepts the units', () => {
-  const units = ['socket', 'service'].map((kind) => {
-    const unit = readFileSync(join(root, 'packaging', `lockholm-pkcs11.${kind}`), 'utf8');
-    writeFileSync(
-      commands.path(`lockholm-pkcs11.${kind}`),
-      unit.replace('/opt/lockholm/bin/lockholm', process.execPath),
-    );
-    return commands.path(`lockholm-pkcs11.${kind}`);
-  });
-  const { status, stderr } = spawnSync('systemd-analyze', ['verify', ...units], { encoding: 'utf8' });
-  assert.equal(status, 0, stderr);
-});
-
-test('the dynamic user is not named like the group of the socket, which systemd refuses at the start', () => {
-  const unit = (kind: string) => readFileSync(join(root, 'packaging', `lockholm-pkcs11.${kind}`), 'utf8');
-  const user = /^User=(.+)$/m.exec(unit('service'))?.[1] ?? 'lockholm-pkcs11';
-  assert.notEqual(user, /^SocketGroup=(.+)$/m.exec(unit('socket'))?.[1]);
-});
 
 test('the start limit is reached by a bridge that keeps failing', () => {
   const unit = readFileSync(join(root, 'packaging', 'lockholm-pkcs11.service'), 'utf8');

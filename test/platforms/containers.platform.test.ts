@@ -1,30 +1,31 @@
-/** The image, the Compose files and the examples for CI, on Docker and Podman, with the commands of their guides. */
+/** The image, the Compose files and the examples for CI, on Docker, with the commands of their guides. */
 import assert from 'node:assert/strict';
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { cpSync, existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import {
-  CloudHSMV2Client,
-  CreateClusterCommand,
-  CreateHsmCommand,
-  DescribeClustersCommand,
-} from '@aws-sdk/client-cloudhsm-v2';
-import { CreateVolumeCommand, DescribeVolumesCommand, EC2Client } from '@aws-sdk/client-ec2';
 import { KMSClient } from '@aws-sdk/client-kms';
-import { CreateBucketCommand, GetObjectCommand, S3Client } from '@aws-sdk/client-s3';
+import { CreateBucketCommand, S3Client } from '@aws-sdk/client-s3';
 import { parse } from 'yaml';
 import { read, root } from '../house/source.ts';
 import { lockholmFunction, shellBlocks } from '../support/documents.ts';
-import { inVenv, requirePrograms } from '../support/programs.ts';
+import { inVenv, requireNamespaces } from '../support/programs.ts';
 import { clientSettings, decrypt, encryptUnderNewKey } from './containers/clients.ts';
 import { startDocker } from './containers/docker.ts';
+import {
+  assertServesInitFile,
+  ENDPOINT,
+  examples,
+  newFolder,
+  testGuide,
+  useOtherProcesses,
+} from './containers/guide.ts';
 import { builtImages, PUSHED_IMAGE } from './containers/images.ts';
-import { enterNamespaces, requireNamespaces } from './containers/namespaces.ts';
-import { attempt, eventually, shell } from './containers/shell.ts';
+import { enterNamespaces } from './containers/namespaces.ts';
+import { attempt, shell } from './containers/shell.ts';
 
-await requireNamespaces();
-await requirePrograms(
+await requireNamespaces(
+  'iptables',
+  'cni-plugins',
   'podman',
   'mmdebstrap',
   'micromamba',
@@ -45,73 +46,7 @@ await shell(`for archive in '${images.lockholm}' '${images.postgres}'; do docker
   docker tag localhost/lockholm lockholm
   docker tag localhost/lockholm ${PUSHED_IMAGE}`);
 
-const ENDPOINT = 'http://127.0.0.1:4566';
-const examples = join(root, 'examples', 'ci');
-const [, , FOR_TESTS = '', FOR_REAL_DATA = ''] = shellBlocks('docs/try/containers.md');
-const newFolder = () => mkdtempSync(join(tmpdir(), 'reader-'));
-
-async function assertServesInitFile(): Promise<void> {
-  const s3 = new S3Client(clientSettings(ENDPOINT, 'aws_access_key_id=test aws_secret_access_key=test'));
-  const { Body } = await s3.send(new GetObjectCommand({ Bucket: 'orders', Key: 'terms.txt' }));
-  assert.equal(await Body?.transformToString(), 'No refunds.');
-}
-
-for (const engine of ['docker', 'podman'])
-  test(`the guide's commands on ${engine}`, async (t) => {
-    const docker = (script: string, cwd?: string) =>
-      shell(`docker() { command ${engine} "$@"; }\n${script}`, cwd);
-    if (engine === 'podman')
-      await shell(
-        `. '${import.meta.dirname}/containers/podman.sh'; podman load --input '${images.lockholm}'`,
-      );
-    t.afterEach(() => docker('for id in $(docker ps --all --quiet); do docker rm --force $id; done'));
-
-    await t.test('a server for tests has the resources of its init file', async () => {
-      const running = docker(FOR_TESTS, examples);
-      await Promise.race([running, eventually(assertServesInitFile)]);
-      await docker('docker stop $(docker ps --quiet)');
-      assert.match(await running, /serves http/);
-    });
-
-    await t.test(
-      'a server with a read-only root keeps its keys on new volumes, in a new container too',
-      async () => {
-        const folder = newFolder();
-        const settings = clientSettings(ENDPOINT, await docker(FOR_REAL_DATA, folder));
-        assert.equal(await docker('docker exec lockholm id -un'), 'lockholm');
-        assert.equal(
-          readFileSync(join(folder, 'seal'), 'utf8').trim(),
-          await docker('docker exec lockholm cat /seal/seal'),
-        );
-        const ciphertext = await encryptUnderNewKey(new KMSClient(settings), 'kept');
-        await docker('docker exec lockholm lockholm backup drill');
-        await useOtherProcesses(settings);
-        await docker('docker stop lockholm');
-        assert.equal(await docker('docker inspect --format {{.State.ExitCode}} lockholm'), '0');
-
-        await docker(`docker rm lockholm\n${FOR_REAL_DATA.slice(FOR_REAL_DATA.indexOf('\n'))}`, newFolder());
-        assert.equal(await decrypt(new KMSClient(settings), ciphertext), 'kept');
-      },
-    );
-  });
-
-/** Volumes and HSMs have processes of their own, which also need a temporary folder. */
-async function useOtherProcesses(settings: ReturnType<typeof clientSettings>): Promise<void> {
-  const AvailabilityZone = 'us-east-1a';
-  const ec2 = new EC2Client(settings);
-  await ec2.send(new CreateVolumeCommand({ AvailabilityZone, Size: 1, Encrypted: true }));
-  const cloudHsm = new CloudHSMV2Client(settings);
-  const stateOf = async () => (await cloudHsm.send(new DescribeClustersCommand())).Clusters?.[0];
-  const { Cluster } = await cloudHsm.send(
-    new CreateClusterCommand({ HsmType: 'hsm2m.medium', Mode: 'FIPS', SubnetIds: ['subnet-0000000a'] }),
-  );
-  await eventually(async () => assert.equal((await stateOf())?.State, 'UNINITIALIZED'));
-  await cloudHsm.send(new CreateHsmCommand({ ClusterId: Cluster?.ClusterId, AvailabilityZone }));
-  await eventually(async () => {
-    assert.equal((await stateOf())?.Hsms?.[0]?.State, 'ACTIVE');
-    assert.equal((await ec2.send(new DescribeVolumesCommand())).Volumes?.[0]?.State, 'available');
-  });
-}
+test("the guide's commands on Docker", (t) => testGuide(t, 'docker'));
 
 test('every process uses TMPDIR where no other folder is writable', async (t) => {
   t.after(() => shell('docker rm --force elsewhere'));

@@ -16,15 +16,16 @@ import { read, root } from '../house/source.ts';
 import { lockholmFunction, shellBlocks } from '../support/documents.ts';
 import { lockholmMain } from '../support/environment.ts';
 import { POSTGRES_PASSWORD, sql, startPostgres } from '../support/postgres.ts';
-import { requirePrograms } from '../support/programs.ts';
+import { requireNamespaces } from '../support/programs.ts';
 import { clientSettings, decrypt, encryptUnderNewKey } from './containers/clients.ts';
 import { builtImages, PUSHED_IMAGE } from './containers/images.ts';
 import { startKubernetes } from './containers/kubernetes.ts';
-import { enterNamespaces, MACHINE_ADDRESS, requireNamespaces } from './containers/namespaces.ts';
+import { enterNamespaces, MACHINE_ADDRESS } from './containers/namespaces.ts';
 import { attempt, eventually, shell, startDaemon } from './containers/shell.ts';
 
-await requireNamespaces();
-await requirePrograms(
+await requireNamespaces(
+  'iptables',
+  'cni-plugins',
   'podman',
   'mmdebstrap',
   'micromamba',

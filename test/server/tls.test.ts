@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { Agent } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -20,6 +20,7 @@ import {
   S3Client,
   UploadPartCommand,
 } from '@aws-sdk/client-s3';
+import { lockholm } from '../support/command-line.ts';
 import { openLocalAuthority } from '../../src/operator/tls/local-authority.ts';
 import { apiCertificate } from '../../src/operator/tls/tls.ts';
 import { loadSettings } from '../../src/settings/settings.ts';
@@ -110,6 +111,17 @@ test('a configured certificate is used, and reloaded when it changes', async () 
     startServer({ args: ['--tls-cert', cert, '--tls-key', key] }),
     /--tls-cert .* cannot be used/,
   );
+});
+
+test('a first start names a missing certificate or repository in one line, and creates nothing', async () => {
+  const [data, missing] = [join(folder, 'refused'), join(folder, 'missing')];
+  for (const [args, expected] of [
+    [['--tls-cert', missing, '--tls-key', missing], /^lockholm: --tls-cert \S+missing .* does not exist.*\n$/],
+    [['--backup', missing], /^lockholm: backup \S+missing: .* lockholm backup init.*\n$/],
+  ] as const) {
+    assert.match((await lockholm(['serve', '--data', data, ...args])).stderr, expected);
+    assert.ok(!existsSync(data));
+  }
 });
 
 test('with --tls auto, clients get a CA certificate to trust', async () => {

@@ -19,29 +19,29 @@ import { debianRoot } from './debian.ts';
 import { Disk } from './disks.ts';
 import type { Run } from './documents.ts';
 import { builtPackage } from './package.ts';
-import { requirePrograms, skipFile, skipWithoutRoot } from './programs.ts';
+import { requireNamespaces } from './programs.ts';
 import { readmeBlock } from './readme.ts';
 
 /** What a small server has, and the clients that tests run on it. No service of these packages is enabled. */
 const PACKAGES = [
   ...['systemd-sysv', 'dbus', 'libpam-systemd', 'sudo', 'iproute2', 'procps', 'libatomic1'],
-  ...['awscli', 'curl', 'libnbd-bin', 'opensc', 'openssh-client', 'openssl', 'p11-kit-modules', 'postgresql'],
+  ...[
+    'age',
+    'awscli',
+    'curl',
+    'libnbd-bin',
+    'opensc',
+    'openssh-client',
+    'openssl',
+    'p11-kit-modules',
+    'postgresql',
+  ],
 ];
 const PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
 /** Await this after a file's imports. Without root or a program, it skips the file and says what is missing. */
 export async function requireMachines(): Promise<void> {
-  await skipFile(skipWithoutRoot());
-  await requirePrograms(
-    'git',
-    'ip',
-    'losetup',
-    'mkfs.ext4',
-    'mmdebstrap',
-    'nsenter',
-    'systemd-nspawn',
-    'unshare',
-  );
+  await requireNamespaces('git', 'mkfs.ext4', 'mmdebstrap', 'nsenter', 'systemd-nspawn');
 }
 
 /** Collects the output of a program until it ends. */

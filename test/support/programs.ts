@@ -10,6 +10,7 @@ import {
   rmSync,
   symlinkSync,
 } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { test } from 'node:test';
 
@@ -126,7 +127,6 @@ const sources = {
   'ssh-add': { command: 'apt-get install openssh-client', conda: 'openssh' },
   'ssh-agent': { command: 'apt-get install openssh-client', conda: 'openssh' },
   'ssh-keygen': { command: 'apt-get install openssh-client', conda: 'openssh' },
-  'systemd-analyze': { command: 'apt-get install systemd' },
   'systemd-nspawn': { command: 'apt-get install systemd-container' },
   'systemd-socket-activate': { command: 'apt-get install systemd' },
   swtpm: { command: 'apt-get install swtpm' },
@@ -165,12 +165,36 @@ export function skipWithout(...programs: readonly Program[]): string | false {
   return reason !== '' && reason;
 }
 
-/** Like `skipWithout`, for a test that creates namespaces, mounts or containers. */
-export function skipWithoutRoot(): string | false {
-  if (process.getuid?.() === 0) return false;
-  const reason = 'needs root: sudo --preserve-env=PATH npm run test:platforms';
-  if (process.env.TEST_REQUIRE_PROGRAMS) throw new Error(`This test ${reason}`);
-  return reason;
+/**
+ * Like `skipWithout`, for a test that creates machines or containers. Root in a container often cannot, and installing
+ * a program would not help, so TEST_REQUIRE_PROGRAMS does not make this a failure.
+ */
+function skipWithoutNamespaces(): string | false {
+  if (process.getuid?.() !== 0) return 'needs root: sudo --preserve-env=PATH npm run test:platforms';
+  const namespaces = ['--cgroup', '--mount', '--net', '--pid', '--fork'];
+  const folder = mkdtempSync(join(tmpdir(), 'lockholm-probe-'));
+  const probes = {
+    'the right to create namespaces': 'true',
+    'network bridges': 'ip link add probe type bridge',
+    'writable cgroups': 'mkdir cgroups; mount -t cgroup2 cgroup2 cgroups; [ -w cgroups/cgroup.procs ]',
+    'loop devices': 'losetup --find',
+    'a temporary folder that can hold an overlay file system':
+      'mkdir lower upper work root; mount -t overlay -o lowerdir=lower,upperdir=upper,workdir=work overlay root',
+  };
+  const [missing] =
+    Object.entries(probes).find(
+      ([, script]) =>
+        spawnSync('unshare', [...namespaces, 'sh', '-ec', script], { cwd: folder }).status !== 0,
+    ) ?? [];
+  rmSync(folder, { recursive: true });
+  return missing !== undefined && `needs ${missing}, which root lacks here`;
+}
+
+/** Like `requirePrograms`, for a file that also needs namespaces. */
+export async function requireNamespaces(...programs: readonly Program[]): Promise<void> {
+  await requirePrograms('bash', 'ip', 'losetup', 'unshare');
+  await skipFile(skipWithoutNamespaces());
+  await requirePrograms(...programs);
 }
 
 /** Like `skipWithout`, for a whole file. Await it after the imports: if a program is missing, the file ends there. */

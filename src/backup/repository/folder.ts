@@ -32,16 +32,19 @@ function ignoreExisting(error: NodeJS.ErrnoException): false {
 const APPEND = constants.O_WRONLY | constants.O_NOFOLLOW;
 
 /**
- * A bad sector costs one file, and must not end a whole restore. But it says nothing about what was stored, and the
- * file may be readable again once its disk is. If even the first file is unreadable, the whole disk has likely failed.
+ * An I/O error says nothing about what is stored, and the file may be readable again once its disk is. Callers skip a
+ * damaged file, so a disk that drops out would otherwise make a restore lose content, and pruning remove a snapshot.
  */
-const asDamage =
+const explainReadError =
   (name: string) =>
   (error: NodeJS.ErrnoException): never => {
-    if (error.code === 'EIO') {
-      const message = `${name} cannot be read, because its disk reports an I/O error: check the disk, and mount it again`;
-      throw new BackupError(name === IDENTITY_FILE ? 'unavailable' : 'damaged', message, error);
-    }
+    if (error.code === 'EIO')
+      throw new BackupError(
+        'unavailable',
+        `${name} cannot be read, because its disk reports an I/O error: check the disk, and mount it again. ` +
+          'If the error stays, copy the readable files to another disk, and use that copy',
+        error,
+      );
     throw ['EBADMSG', 'ELOOP', 'ENOTDIR'].includes(error.code ?? '') ? damagedFile(name) : error;
   };
 
@@ -72,14 +75,14 @@ export function folderRepository(root: string): WritableRepository {
     },
     list: async (folder) => (await listIfExists(pathOf(folder))).map((name) => `${folder}/${name}`).sort(),
     async size(name) {
-      const found = await stat(pathOf(name)).catch(ignoreMissing).catch(asDamage(name));
+      const found = await stat(pathOf(name)).catch(ignoreMissing).catch(explainReadError(name));
       // Opening a named pipe would block for ever.
       if (found?.isFile() === false) throw damagedFile(name);
       return found?.size;
     },
     async read(name, at, size) {
-      await using file = await open(pathOf(name), 'r').catch(asDamage(name));
-      return await readUpTo(file, at, size).catch(asDamage(name));
+      await using file = await open(pathOf(name), 'r').catch(explainReadError(name));
+      return await readUpTo(file, at, size).catch(explainReadError(name));
     },
     async append({ id: upload }, at, bytes) {
       if (at === 0) await ensureFolder(dirname(upload));

@@ -95,6 +95,8 @@ export interface RestoreOptions {
 export interface Restored {
   readonly pendingRestore: PendingRestore;
   readonly losses: readonly string[];
+  /** The losses that are not damage, because the server had not backed them up yet. */
+  readonly unsaved?: { readonly clusters: number; readonly disks: RestoredVolumes['uncaptured'] };
   /** See `Point.isFinal`. It is false if the repository has a later point. */
   readonly isFinal?: boolean;
   readonly volumeTimes?: RestoredVolumes['volumeTimes'];
@@ -262,6 +264,7 @@ async function restorePoint(
       ...(point.seal !== undefined && { seal: point.seal }),
     },
     losses: [...losses, ...(volumes?.losses ?? [])],
+    unsaved: { clusters: point.staleClusters.length, disks: volumes?.uncaptured ?? [] },
     isFinal: isNewest && point.isFinal === true,
     volumeTimes: volumes?.volumeTimes ?? {},
     keepsVolumeHost: volumes === undefined && (await hasDisks(files.folder)),

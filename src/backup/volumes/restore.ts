@@ -35,6 +35,8 @@ export interface RestoredVolumes {
   /** The time of each volume's content, in milliseconds since the epoch. */
   readonly volumeTimes: Readonly<Record<string, number>>;
   readonly losses: readonly string[];
+  /** The creation times of the volumes and snapshots that the server had not captured yet. Each is among the losses. */
+  readonly uncaptured: readonly number[];
   /** The ids of the volumes, snapshots and captures that the host has. */
   readonly images: readonly string[];
   /** The ids of the volumes among them that lack blocks. */
@@ -61,7 +63,7 @@ export async function restoreVolumes(
 ): Promise<RestoredVolumes> {
   using rows = openUnverifiedRows(storePath(data));
   if (!(await listDisks(rows)).some(mayHaveContent))
-    return { volumeTimes: {}, losses: [], images: [], incomplete: [] };
+    return { volumeTimes: {}, losses: [], uncaptured: [], images: [], incomplete: [] };
   const { openLocalVolumes } = await import('../../volume-host/local.ts');
   await using local = await openLocalVolumes(target);
   return await fillHost(repository, rows, local.client, isNewest);
@@ -110,7 +112,9 @@ export async function fillHost(
   for (const { id, missing } of loaded)
     if (missing > 0) await host.call('remove', { id });
     else images.push(id);
-  return { volumeTimes, losses, images, incomplete };
+  const captured = new Set(wanted.map(({ disk }) => disk));
+  const uncaptured = disks.filter(({ id }) => !captured.has(id)).map(({ created }) => created);
+  return { volumeTimes, losses, uncaptured, images, incomplete };
 }
 
 export async function hasDisks(data: string): Promise<boolean> {

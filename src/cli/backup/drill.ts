@@ -30,8 +30,10 @@ export interface DrillResult extends DrillCounts {
   readonly repository: string;
   /** The time of the restored point, in milliseconds since the epoch. */
   readonly restoredTo: number;
-  /** The number of losses that the restore found. */
+  /** The number of losses that the restore found in what was backed up. */
   readonly losses: number;
+  /** What the server should have backed up and has not, by kind. */
+  readonly notBackedUp: Readonly<Record<string, number>>;
 }
 
 export type RunDrill = (flags: Flags, options: DrillOptions) => Promise<DrillResult>;
@@ -62,19 +64,22 @@ export function registerDrill(backup: Command, settings: BackupSettings, run: Ru
         progress: (step, bytes) => line.show(`${readableSize(bytes)} ${step}`),
       }).finally(() => line.end());
       (json ? showJson : showText)(result);
-      if (!result.passed)
-        throw new Failure(
-          `The drill failed. To see what is missing or damaged: lockholm backup verify ${quoteForShell(result.repository)}`,
-        );
+      if (!result.passed) throw new Failure(`The drill failed. ${adviceFor(result)}`);
     });
 }
+
+const adviceFor = ({ losses, damaged, repository }: DrillResult): string =>
+  losses > 0 || Object.keys(damaged).length > 0
+    ? `To see what is missing or damaged: lockholm backup verify ${quoteForShell(repository)}`
+    : 'The server has not backed up everything yet. Repeat the drill in a minute; lockholm status shows a lasting cause.';
 
 function parseFolder(given: string): string {
   if (statSync(given, { throwIfNoEntry: false })?.isDirectory()) return resolve(given);
   throw new InvalidArgumentError('Name a folder that exists.');
 }
 
-const showJson = ({ passed, restoredTo, losses, read, bytes, damaged, unproved }: DrillResult): void =>
+function showJson(result: DrillResult): void {
+  const { passed, restoredTo, losses, notBackedUp, read, bytes, damaged, unproved } = result;
   printJson({
     Passed: passed,
     RestoredTo: isoTime(restoredTo),
@@ -82,15 +87,19 @@ const showJson = ({ passed, restoredTo, losses, read, bytes, damaged, unproved }
     Read: read,
     Bytes: bytes,
     Damaged: damaged,
+    NotBackedUp: notBackedUp,
     Unproved: unproved,
   });
+}
 
-function showText({ passed, restoredTo, losses, read, bytes, damaged, unproved }: DrillResult): void {
+function showText(result: DrillResult): void {
+  const { passed, restoredTo, losses, notBackedUp, read, bytes, damaged, unproved } = result;
   const lines = (counts: DrillCounts['read']) => Object.entries(counts).map(([noun, n]) => `${noun}: ${n}`);
   printFacts([
     ['restored', `the state of ${isoTime(restoredTo)}`],
     ['read', ...lines(read), `content: ${readableSize(bytes)}`],
     ['not proved', ...lines(unproved)],
+    ['NOT BACKED UP', ...lines(notBackedUp)],
     ['DAMAGED', ...lines({ ...damaged, ...(losses > 0 && { 'losses in the restore': losses }) })],
   ]);
   if (passed) print('The drill passed, and its copy is removed.');

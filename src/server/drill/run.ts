@@ -3,9 +3,10 @@
 import { statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type DrillCounts, recordDrill } from '../../backup/drill-record.ts';
+import { captureGraceMs } from '../../backup/problems.ts';
 import { bucketRepository } from '../../backup/repository/bucket.ts';
 import { RepositoryCipher } from '../../backup/repository/cipher.ts';
-import { restoreBackup } from '../../backup/restore/restore.ts';
+import { type Restored, restoreBackup } from '../../backup/restore/restore.ts';
 import type { DrillOptions, DrillResult } from '../../cli/backup/drill.ts';
 import { MIB } from '../../core/lru-cache.ts';
 import { allTables } from '../../operator/subsystems.ts';
@@ -58,16 +59,36 @@ export async function runDrill(settings: Settings, options: DrillOptions): Promi
   try {
     const drill = { ...options, settings, repository, seal, scratch };
     const copy = join(scratch, 'data');
-    const { pendingRestore, losses } = await restoreCopy(drill, copy);
+    const restored = await restoreCopy(drill, copy);
     const counts = await readCopy(drill, copy);
-    const passed = losses.length + sum(counts.damaged) === 0;
+    const { losses, notBackedUp } = classifyLosses(restored, settings);
+    const passed = losses + sum(notBackedUp) + sum(counts.damaged) === 0;
     await record(passed, sum(counts.unproved));
-    return { ...counts, passed, losses: losses.length, restoredTo: pendingRestore.time, repository };
+    return { ...counts, passed, losses, notBackedUp, restoredTo: restored.pendingRestore.time, repository };
   } catch (error) {
     options.signal.throwIfAborted();
     await record(false, 0);
     throw error;
   }
+}
+
+/**
+ * Separates damage from what the server has not backed up. A new volume or snapshot whose first capture is not overdue
+ * is neither: a busy server always has one. The restored server counts it as unproved.
+ */
+function classifyLosses(
+  { pendingRestore, losses, unsaved: { clusters, disks } = { clusters: 0, disks: [] } }: Restored,
+  { backupVolumeInterval }: Settings,
+): Pick<DrillResult, 'losses' | 'notBackedUp'> {
+  const dueIfBefore = pendingRestore.time - captureGraceMs(backupVolumeInterval);
+  const overdue = disks.filter((created) => created < dueIfBefore).length;
+  return {
+    losses: losses.length - clusters - disks.length,
+    notBackedUp: {
+      ...(overdue > 0 && { 'volumes and snapshots': overdue }),
+      ...(clusters > 0 && { 'latest changes of HSM clusters': clusters }),
+    },
+  };
 }
 
 /** Root can read the seal's copy, which the server's user cannot. The rest of the drill runs as that user. */

@@ -8,7 +8,6 @@ import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { retry } from '../../../src/core/retry.ts';
-import { requirePrograms, skipFile } from '../../support/programs.ts';
 
 /** The address of the namespaces' only machine, which containers and pods can reach too. */
 export const MACHINE_ADDRESS = '10.66.0.1';
@@ -35,12 +34,6 @@ ip link set ${BRIDGE} up
 ip route add default dev ${BRIDGE}
 echo 1 > /proc/sys/net/ipv4/ip_forward
 echo nameserver 127.0.0.1 > /etc/resolv.conf`;
-
-/** Skips the test file unless this machine can give it namespaces with a network. */
-export async function requireNamespaces(): Promise<void> {
-  await skipFile(process.getuid?.() !== 0 && 'needs root rights, for namespaces and cgroups');
-  await requirePrograms('bash', 'unshare', 'iptables', 'cni-plugins');
-}
 
 /** Runs the test file again in namespaces with a network of their own. The call returns only in that second run. */
 export async function enterNamespaces(): Promise<void> {
