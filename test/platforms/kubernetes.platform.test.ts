@@ -35,8 +35,9 @@ await requireNamespaces(
   'kubectl',
   'helm',
   'coredns',
+  'openssl',
+  'postgres',
 );
-await requirePrograms('openssl', 'postgres');
 const images = await builtImages();
 await enterNamespaces();
 

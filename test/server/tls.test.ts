@@ -20,11 +20,11 @@ import {
   S3Client,
   UploadPartCommand,
 } from '@aws-sdk/client-s3';
-import { lockholm } from '../support/command-line.ts';
 import { openLocalAuthority } from '../../src/operator/tls/local-authority.ts';
 import { apiCertificate } from '../../src/operator/tls/tls.ts';
 import { loadSettings } from '../../src/settings/settings.ts';
 import { readCredentials } from '../clients/environment.ts';
+import { lockholm } from '../support/command-line.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-tls-'));
@@ -116,7 +116,10 @@ test('a configured certificate is used, and reloaded when it changes', async () 
 test('a first start names a missing certificate or repository in one line, and creates nothing', async () => {
   const [data, missing] = [join(folder, 'refused'), join(folder, 'missing')];
   for (const [args, expected] of [
-    [['--tls-cert', missing, '--tls-key', missing], /^lockholm: --tls-cert \S+missing .* does not exist.*\n$/],
+    [
+      ['--tls-cert', missing, '--tls-key', missing],
+      /^lockholm: --tls-cert \S+missing .* does not exist.*\n$/,
+    ],
     [['--backup', missing], /^lockholm: backup \S+missing: .* lockholm backup init.*\n$/],
   ] as const) {
     assert.match((await lockholm(['serve', '--data', data, ...args])).stderr, expected);
