@@ -25,7 +25,9 @@ await State INITIALIZED
 
 # Show the certificates that the HSM presents.
 HSM=$(cluster 'Hsms[0].EniIp')
-openssl s_client -connect "$HSM:2223" -alpn lockholm-hsm/1 -showcerts < /dev/null > shown.txt 2> /dev/null
+# The address has a port if the HSM is on another machine than the server.
+[[ $HSM == *:* ]] && address=$HSM || address=$HSM:2223
+openssl s_client -connect "$address" -alpn lockholm-hsm/1 -showcerts < /dev/null > shown.txt 2> /dev/null
 grep -E '^ *[01] s:' shown.txt
 
 # Activation creates the user admin and the unlock code. Without that code, a restart loses every key.
