@@ -16,6 +16,10 @@ await Promise.all([server.install(), tenant.install()]);
 await server.mount(network.createDisk(), '/mnt/backups');
 await server.mount(network.createDisk(64), '/mnt/seal');
 await server.mount(network.createDisk(64), '/media/safe');
+// The machines share the clock of the host, which may not be synchronised, and a test must not set it.
+await server.run('cd /usr/local/bin; cat > timedatectl; chmod +x timedatectl', {
+  input: '#!/bin/sh\necho yes\n',
+});
 
 const [setUp = '', sign = '', finish = '', accept = '', newKey = '', create = '', joinServer = ''] =
   shellBlocks('docs/operate/production.md').map((block) =>
