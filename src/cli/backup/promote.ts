@@ -46,9 +46,7 @@ export async function showPromoted(
       !Elsewhere && Start === 'attended' && KeyStores.some((store) => store.ClusterId === ClusterId),
   );
   if (waiting.length > 0)
-    print(
-      'The owner of each key store opens its HSMs on this machine, and adds --profile with its own profile:',
-    );
+    print('The owner of each key store opens its HSMs on this machine, and adds its --profile:');
   for (const { ClusterId, AccountId, Region } of waiting)
     print(`  ${restoreCommand(ClusterId, Region)}  # account ${AccountId}`);
 }
