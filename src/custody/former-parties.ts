@@ -13,11 +13,18 @@ import { has, reach } from './rules/clause.ts';
 type Each = <Name extends FactName>(name: Name) => readonly FactOf<Name>[];
 
 /** Facts that tie a party to the server now. A share does not, because former holders keep theirs. */
-const ties = ['root', 'provider', 'account', 'reader', 'keeper', 'chooses'] as const;
+const ties = ['account', 'reader', 'keeper', 'chooses'] as const;
+/** These tie a party to a machine, which counts only while it has a process: its HSMs may have been deleted. */
+const machineTies = ['root', 'provider'] as const;
 
 /** Returns the past exposures to parties that have no current access, and all those of object keys and unencrypted content. */
 export function exposuresToFormerParties(each: Each): readonly FactOf<'ever'>[] {
-  const present = new Set(ties.flatMap((name) => each(name).map(({ party }) => party)));
+  const inUse = new Set(each('proc').map(({ host }) => host));
+  const tied = [
+    ...ties.flatMap((name) => each(name)),
+    ...machineTies.flatMap((name) => each(name).filter(({ host }) => inUse.has(host))),
+  ];
+  const present = new Set(tied.map(({ party }) => party));
   // The seal's exposures list the parties that lost access to the server, even if they have another tie.
   for (const { material, party } of each('ever')) if (material === SEAL) present.delete(party);
   return each('ever').filter(

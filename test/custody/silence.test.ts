@@ -14,10 +14,12 @@ import { Ladder } from '../../src/custody/ask/ladder.ts';
 import { jointActor, jointGroups } from '../../src/custody/ask/main-parties.ts';
 import { Collector } from '../../src/custody/collect/collector.ts';
 import type { ClaimedMachine } from '../../src/custody/collect/hsm-facts.ts';
+import { claimedMachines } from '../../src/custody/collect/tenant-machines.ts';
 import type { DeclaredSince } from '../../src/custody/declarations.ts';
 import { collectEvidence } from '../../src/custody/report/evidence.ts';
 import { findWithHistory } from '../../src/custody/report/subjects.ts';
 import { copiesTopic } from '../../src/platform/audit/views/deliveries.ts';
+import type { ClusterRecord } from '../../src/services/cloudhsm/index.ts';
 import { declaredFacts } from '../../src/settings/facts.ts';
 import { ACCOUNT, startKms } from '../support/kms.ts';
 import { rounds, seeded } from '../support/random.ts';
@@ -47,14 +49,22 @@ const TENANTS_HOST = '203.0.113.7';
 const LAWS = ['US', 'DE', 'CH'] as const;
 
 /** Returns HSMs on the server, or on a machine that the tenant has added. */
-function hsmsOn(host: string, isConnected: boolean, declared: Partial<ClaimedMachine> = {}) {
+function hsmsOn(
+  host: string,
+  isConnected: boolean,
+  declared: Partial<ClaimedMachine> = {},
+  former?: { readonly names: readonly string[]; readonly claims: readonly ClaimedMachine[] },
+) {
   return inClusters({
     id: 'cluster-1',
     mode: 'attended',
     members: [{ id: 'hsm-1', host, user: `user on ${host}`, isUnlocked: true }],
     backups: [],
-    claimed: host === HOST ? [] : [{ host, account: ACCOUNT, by: 'Eve', time: 0, ...declared }],
-    open: { machines: [[host]], from: made, to: undefined },
+    claimed:
+      host === HOST
+        ? []
+        : [{ host, account: ACCOUNT, by: 'Eve', time: 0, ...declared }, ...(former?.claims ?? [])],
+    open: { machines: [[host], former?.names ?? [host]], from: made, to: undefined },
     extractable: false,
     store: {
       id: 'cks-1',
@@ -203,6 +213,33 @@ test('a tenant’s machine counts as rented under any law until it is declared, 
   });
   assert.equal(await us(rentedUntil(made + 1)), 'not-known');
   assert.equal(await us(rentedUntil(made - 1)), 'no');
+});
+
+test('a machine that once had the keys counts as rented, unless each of its addresses is still declared', async () => {
+  const [id, earlier, present] = ['machine_1', '203.0.113.5', '203.0.113.6'];
+  const own = (host: string) => ({ ...rentedFrom('nobody'), host });
+  /** The HSMs are now on a machine of the tenant's own. The former machine has no row after a removal. */
+  async function us(names: readonly string[], providers: readonly object[] | 'removed') {
+    const row = { host: present, addedBy: 'Eve', added: 0, wasOnServer: false, providers };
+    await overwriteRow(kms.rows, 'hsm-machine', `${ACCOUNT}/${id}`, row);
+    const machines = [{ id: providers === 'removed' ? 'machine_2' : id, names, added: 0 }];
+    const former = await claimedMachines(kms.rows, [
+      { account: ACCOUNT, machines } as unknown as ClusterRecord,
+    ]);
+    const hsm = hsmsOn(TENANTS_HOST, true, { provider: own(TENANTS_HOST) }, { names, claims: former });
+    return (await levelsOf(inHsms, germanLaptop().given({ hsm })))['authority:US'];
+  }
+  assert.equal(await us([present], [own(present)]), 'no');
+  assert.equal(await us([present], [{ ...rentedFrom('Rack', 'DE'), host: present }]), 'no');
+  assert.equal(await us([present], [{ ...rentedFrom('Rack', 'US'), host: present }]), 'not-known');
+  assert.equal(await us([present], 'removed'), 'not-known', 'a removal must not hide its company');
+  assert.equal(await us([present], []), 'not-known', 'it was never declared');
+  assert.equal(
+    await us([earlier, present], [own(present)]),
+    'not-known',
+    'its earlier address is undeclared',
+  );
+  assert.equal(await us([earlier, present], [own(earlier), own(present)]), 'no');
 });
 
 test('those who run the server themselves declare one law, for the server and for their data', async () => {

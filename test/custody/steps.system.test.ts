@@ -102,7 +102,10 @@ class Reader {
 
   readonly #workByHand: readonly (readonly [RegExp, (part: string) => unknown])[] = [
     // These are already so, or only inform.
-    [/^(?:Install Lockholm|Copy your AWS profile|Delete any older versions|After every reboot)/, () => {}],
+    [
+      /^(?:Install Lockholm|Copy your AWS profile|Delete any older versions|Consider the cost|Attach that disk)/,
+      () => {},
+    ],
     [/^Ask the operator to run: (.*)/, (command) => this.#server.run(command)],
     [/^Restart the server so .*: (.*)/, (flags) => this.restart(flags)],
     [
@@ -179,12 +182,13 @@ async function startReader(closing: AsyncDisposableStack, flags: string, setUp: 
   return reader;
 }
 
-test('on a laptop, the steps against an intruder end', options, async () => {
+test('on a laptop, the steps against an intruder and a thief end', options, async () => {
   await using closing = new AsyncDisposableStack();
   const reader = await startReader(closing, '', '--self-hosted yes --law DE --provider nobody');
   await reader.storeData();
   assert.equal(await reader.follow('US government'), 'no');
   assert.equal(await reader.follow('intruder'), 'for-ever, for-now');
+  assert.match(await reader.follow('thief'), /only-through$/);
 });
 
 test('on a rented server, the steps against a government end', options, async () => {

@@ -66,6 +66,7 @@ test('the steps against a thief give the promised levels, and let no government 
     ['for-now', 'Move the credentials file off the machine.'],
   ]);
   assert.deepEqual([answer.Level, (await ask('US government')).Level], ['only-through', 'no']);
+  assert.match(answer.Caveats.join(), /the machine is off.*running or asleep, ask about an intruder/);
 });
 
 test('init declares like the command, and offers a seal that needs people', async (t) => {
@@ -88,7 +89,10 @@ test('init declares like the command, and offers a seal that needs people', asyn
     .filter((line) => /^ {2}(?:lockholm (?:seal|backup|custody) |mv )/.test(line));
   await shell(`export LOCKHOLM_CONFIG=${config}`, ...commands);
   assert.ok(existsSync(join(home, 'safe/seal.generation-1')));
-  assert.match((await ask('thief')).Steps.join(), /Take the recovery folder out of the machine/);
+  assert.equal(
+    (await ask('thief')).Steps.filter((step) => /^Take the recovery folder out/.test(step)).length,
+    1,
+  );
   renameSync(join(home, 'safe'), join(home, 'stick/safe'));
   assert.deepEqual([(await ask('thief')).Level, (await ask('US government')).Level], ['only-through', 'no']);
 });

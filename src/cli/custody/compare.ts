@@ -49,6 +49,7 @@ async function nextStepLines(found: CompareEncryptionResponse, options: CustodyO
   if (answer.After === undefined) return [];
   const who = quoteForShell(Who.startsWith('authority:') ? Name : Who);
   return [
+    `About the column “${Name}”:`,
     ...nextParagraphs(answer, 'For the commands:').flatMap((text) => paragraph(text, width)),
     `  ${withTarget(`lockholm custody ask ${who} ${Subject} --steps`, options)}`,
     '',

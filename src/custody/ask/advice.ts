@@ -89,7 +89,7 @@ export async function advise(asked: AdviceRequest): Promise<Advice | undefined> 
     return {
       change: joinWords([...new Set(needed.map(({ what }) => what))]),
       after,
-      steps: [...needed.flatMap(({ steps }) => steps), ...(isProvidersDataLeft ? [MOVE_PROVIDERS_DATA] : [])],
+      steps: [...stepsOf(needed), ...(isProvidersDataLeft ? [MOVE_PROVIDERS_DATA] : [])],
       way,
       changes: () =>
         Array.fromAsync(needed, async (remedy) => ({
@@ -101,6 +101,12 @@ export async function advise(asked: AdviceRequest): Promise<Advice | undefined> 
   }
   return undefined;
 }
+
+/** A step that several remedies share is kept at its last place, where it serves them all. */
+const stepsOf = (remedies: readonly Remedy[]): readonly string[] =>
+  remedies.flatMap(({ steps }, index) =>
+    steps.filter((step) => !remedies.slice(index + 1).some((later) => later.steps.includes(step))),
+  );
 
 /** Returns the levels that a move should exceed, in the order in which they are tried. */
 function levelsToExceed({ level, actors, ladder }: AdviceRequest): readonly Level[] {

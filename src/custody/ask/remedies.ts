@@ -128,10 +128,15 @@ const leaveToOperator = (remedy: Remedy): Remedy => ({
   ),
 });
 
+const USE_MOVED_CREDENTIALS =
+  'Attach that disk only while you work, and set AWS_SHARED_CREDENTIALS_FILE to the moved file. A copy on the machine, such as in ~/.aws, undoes this step.';
+
 const moveCredentials = ({ machine }: Situation): Remedy => ({
   what: 'move the credentials file off the machine',
   steps: [
-    ...(machine.accessKeysInFolder.length > 0 ? ['mv DATA_FOLDER/credentials REMOVABLE_DISK/'] : []),
+    ...(machine.accessKeysInFolder.length > 0
+      ? ['mv DATA_FOLDER/credentials REMOVABLE_DISK/', USE_MOVED_CREDENTIALS]
+      : []),
     ...(machine.hasRecoveryKey ? [TAKE_RECOVERY_FOLDER] : []),
   ],
   changeFacts: without(

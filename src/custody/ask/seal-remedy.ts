@@ -11,6 +11,7 @@ import { ADD_QUORUM, COST_OF_QUORUM, moveOffMachine, ROTATE_SEAL } from '../seal
 const ON_EVERY_NODE =
   'On several nodes, each change of the seal is a new file for every node: docs/operate/several-nodes.md#change-the-seal.';
 const TAKE_DISK = 'Copy the new seal to that disk too, and take the disk out of the machine.';
+const CONSIDER_COST = `Consider the cost first. ${COST_OF_QUORUM}`;
 const OR_ANOTHER_MACHINE = 'To need another machine instead: docs/operate/seals.md#another-kms.';
 
 const isQuorum = (slot: string): boolean => slot.startsWith('quorum');
@@ -29,10 +30,10 @@ export function closeSeal(machine: Machine, facts: readonly Fact[]) {
   const retired = `${inDataFolder ? 'DATA_FOLDER' : 'SEAL_FOLDER'}/${quoteForShell(basename(path))}.generation-*`;
   const isRotating = open.length > 0 || earlier.includes(ROTATE_SEAL);
   const steps = [
-    ...(isAdding ? ADD_QUORUM : []),
+    ...(isAdding ? [`${CONSIDER_COST} ${OR_ANOTHER_MACHINE}`, ...ADD_QUORUM] : []),
     ...open.map((slot) => `lockholm seal remove ${slot}`),
     ...new Set([...earlier, ...(isRotating ? [ROTATE_SEAL, moveOffMachine(retired), TAKE_DISK] : [])]),
-    ...(isAdding ? [...declareHolders(facts), `${COST_OF_QUORUM} ${OR_ANOTHER_MACHINE}`] : []),
+    ...(isAdding ? declareHolders(facts) : []),
     ...(machine.nodes ? [ON_EVERY_NODE] : []),
   ];
   return {

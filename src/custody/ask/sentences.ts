@@ -105,7 +105,9 @@ export function noticeSentence(standing: Standing, calls: readonly AccessPath[])
   if (groupOfActor(judged, actor) === 'yours') return '';
   const { seenBy } = (from === 'nextStart' && cells[by].fromNextStart) || cells[by];
   if (level === 'only-through')
-    return seenBy === 'nobody' && whomWords(standing) !== 'you' ? 'You would not notice.' : '';
+    return seenBy === 'nobody' && whomWords(standing) !== 'you'
+      ? 'If they helped, you would not notice.'
+      : '';
   const proof = isYes(level) ? pathOf(standing)?.step : undefined;
   if (proof === undefined) return '';
   const step = decidingStep(proof);

@@ -29,7 +29,7 @@ export interface AccessPeriod {
 
 /**
  * Returns the access periods of root users and providers of a machine, under any name that it had. If no root user was
- * declared there, those of the server's machine count.
+ * declared there, the parties of the server's machine count instead.
  */
 export const accessPeriodsAt = (
   hosts: readonly string[],
@@ -42,9 +42,8 @@ export const accessPeriodsAt = (
     const there = hosts.filter((host) => host !== machine.host);
     const roots = there.flatMap((host) => partiesAt(period.people, 'root', host));
     const providers = there.flatMap((host) => partiesAt(period.people, 'provider', host));
-    return roots.length === 0
-      ? period
-      : { ...period, partiesWithAccess: [...new Set([...roots, ...providers])] };
+    const runners = roots.length === 0 ? period.partiesWithAccess : roots;
+    return { ...period, partiesWithAccess: [...new Set([...runners, ...providers])] };
   });
 
 const partiesAt = (people: People, fact: 'root' | 'provider', host: string): readonly string[] =>

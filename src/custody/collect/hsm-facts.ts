@@ -61,7 +61,7 @@ export interface ClaimedMachine {
   readonly time: number;
   /** Who the account says rents it out. Absent if that is not declared. */
   readonly provider?: MachineProvider | undefined;
-  /** The companies that it has named before. */
+  /** What it has declared before, or for the machine's other addresses. */
   readonly formerProviders?: readonly MachineProvider[];
 }
 

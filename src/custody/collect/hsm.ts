@@ -32,7 +32,7 @@ import {
 } from './names.ts';
 import { buildFacts, type People } from './people.ts';
 import type { Machine } from './sources.ts';
-import { claimFacts } from './tenant-machines.ts';
+import { claimFacts, supposedPastHosting } from './tenant-machines.ts';
 import { KEPT_COPY } from './thief.ts';
 
 export interface ClusterWithMaterial {
@@ -77,15 +77,25 @@ export function hsmFacts(given: HsmContext, holding: ClusterWithMaterial): reado
     })),
   );
   const { present: claimed, past } = claimFacts(claimsOf(holding), given.tenant, cluster.open?.from ?? 0);
+  const hosting = supposedPastHosting(
+    given.people.with(supposed),
+    given.machine.host,
+    cluster,
+    claimsOf(holding),
+  );
   const context = {
     ...given,
     people: given.people.with([...supposed, ...claimed]),
     // A claim counts only if it is older than the family's HSMs on that machine, so it covers all of their past.
-    accessPeriods: given.accessPeriods.map((period) => ({ ...period, people: period.people.with(past) })),
+    accessPeriods: given.accessPeriods.map((period) => ({
+      ...period,
+      people: period.people.with([...past, ...hosting]),
+    })),
   };
   return [
     ...supposed,
     ...claimed,
+    ...hosting.filter(({ fact }) => fact === 'party'),
     ...usersOf(context, holding).facts,
     ...withBasis(enforced('the front, which has no call that returns material', context.machine.host), {
       fact: 'extractable',

@@ -12,9 +12,10 @@ import {
   type TenantMachine,
   tenantMachineTable,
 } from '../../services/cloudhsm/index.ts';
-import { toIsoTime, withBasis } from '../basis.ts';
+import { assumed, toIsoTime, withBasis } from '../basis.ts';
 import type { Fact } from '../facts.ts';
-import type { ClaimedMachine } from './hsm-facts.ts';
+import type { ClaimedMachine, HsmCluster } from './hsm-facts.ts';
+import type { People } from './people.ts';
 
 /**
  * Returns the machines of these clusters that an account added before they got their HSMs and has not removed since, and
@@ -36,8 +37,10 @@ export async function claimedMachines(
       const isClaimed =
         row !== undefined && row.added === added && !row.wasOnServer && !names.some(isOwnAddress);
       for (const host of names)
-        if (isClaimed) claims.push({ host, account, by: row.addedBy, time: row.added, ...providersOf(row) });
-        else unclaimed.add(host);
+        if (isClaimed) {
+          const providers = providersOf(row, host === names.at(-1));
+          claims.push({ host, account, by: row.addedBy, time: row.added, ...providers });
+        } else unclaimed.add(host);
     }
   return claims.filter(
     ({ host, account }) =>
@@ -45,15 +48,22 @@ export async function claimedMachines(
   );
 }
 
-function providersOf(machine: TenantMachine): Pick<ClaimedMachine, 'provider' | 'formerProviders'> {
-  const provider = presentProvider(machine);
-  const former = (machine.providers ?? []).filter((each) => each !== provider && each.name !== OWN_HARDWARE);
-  return { provider, formerProviders: former };
+/** Facts put a machine's HSMs and files at its latest name, so only that name gets the present provider. */
+function providersOf(
+  machine: TenantMachine,
+  isLatestName: boolean,
+): Pick<ClaimedMachine, 'provider' | 'formerProviders'> {
+  const provider = isLatestName ? presentProvider(machine) : undefined;
+  return { provider, formerProviders: (machine.providers ?? []).filter((each) => each !== provider) };
 }
+
+/** Whether the account has ever declared whose machine was at this address. */
+const hasDeclaredProvider = ({ host, provider, formerProviders = [] }: ClaimedMachine): boolean =>
+  [provider, ...formerProviders].some((each) => each?.host === host);
 
 /**
  * Returns what an account has declared about its machines. `past` also has the companies that rented them out at some
- * time after `since`, in milliseconds since the epoch. allegiance.ts supposes a company for a machine that has none.
+ * time after `since`, in milliseconds since the epoch.
  */
 export function claimFacts(claims: readonly ClaimedMachine[], tenant: string, since: number) {
   const declared = ({ by, time }: { readonly by: string; readonly time: number }) =>
@@ -75,10 +85,42 @@ export function claimFacts(claims: readonly ClaimedMachine[], tenant: string, si
     ...(claim.provider ? providerFacts(claim.provider, claim.host) : []),
   ]);
   const former = claims.flatMap(({ host, formerProviders = [] }) =>
-    formerProviders.flatMap((each) => ((each.until ?? Infinity) < since ? [] : providerFacts(each, host))),
+    formerProviders
+      .filter(({ name, until = Infinity }) => name !== OWN_HARDWARE && until >= since)
+      .flatMap((each) => providerFacts(each, host)),
   );
   return {
     present: [...present, ...former.filter(({ fact }) => fact !== 'provider')],
     past: [...present, ...former],
   };
+}
+
+/**
+ * Supposes a company for each address at which the cluster has had HSMs, unless a provider is declared for that very
+ * address. This covers machines that were emptied, moved or removed, since a removal ends the account's declarations.
+ * allegiance.ts does the same for the machines that have HSMs now, and explains when the company is left out.
+ */
+export function supposedPastHosting(
+  people: People,
+  serversHost: string,
+  { open, members }: HsmCluster,
+  claims: readonly ClaimedMachine[],
+): readonly Fact[] {
+  const hasRoot = (host: string) => [...people.each('root'), ...claims].some((each) => each.host === host);
+  const hasHsms = (host: string) =>
+    host === serversHost || (hasRoot(host) && members.some((member) => member.host === host));
+  const isDeclared = (host: string) =>
+    claims.some((claim) => claim.host === host && hasDeclaredProvider(claim)) ||
+    people.each('provider').some((fact) => fact.host === host);
+  return [...new Set(open?.machines.flat())]
+    .filter((host) => !hasHsms(host) && !isOwnAddress(host) && !isDeclared(host))
+    .filter((host) => people.each('law').length > 0 || hasRoot(host))
+    .flatMap((host) => {
+      const party = `the hosting company of ${host}`;
+      return withBasis(
+        assumed('nobody declared whose machine this was, so it counts as rented'),
+        { fact: 'party', party, kind: 'host-provider', owner: party },
+        { fact: 'provider', party, host },
+      );
+    });
 }

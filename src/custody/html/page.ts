@@ -88,13 +88,16 @@ ${notices.map((notice) => html`<p class="soft">${notice}</p>\n`)}
   return page.toString();
 }
 
-function answerSection({ Answer, Because, Noticed, Next, After, Steps }: AskCustodyResponse): Html {
-  const paragraphs = answerParagraphs([Answer, Because, Noticed], Next, After?.Answer);
+function answerSection(found: AskCustodyResponse): Html {
+  const { Answer, Because, Noticed, Caveats, Assumed, Next, After, Steps } = found;
+  const [first = '', ...next] = answerParagraphs([Answer, Because, Noticed], Next, After?.Answer);
+  const assumptions = [...Caveats, ...(Assumed ? [Assumed] : [])].map((text) => html`<p>${text}</p>\n`);
+  const bold = (text: string) => html`<p><b>${text}</b></p>\n`;
   // A command starts in lower case, and work by hand is a sentence.
   const steps = Steps.map(
     (step) => html`<li>${/^[A-Z]/.test(step) ? step : html`<code>${step}</code>`}</li>\n`,
   );
-  return html`<section>${paragraphs.map((text) => html`<p><b>${text}</b></p>\n`)}${steps.length === 0 ? '' : html`<ol>${steps}</ol>`}</section>`;
+  return html`<section>${bold(first)}${assumptions}${next.map(bold)}${steps.length === 0 ? '' : html`<ol>${steps}</ol>`}</section>`;
 }
 
 /** Sections are folded if there are several, so the path of the first finding is shown above them. */

@@ -6,10 +6,12 @@
 
 import { isSafe, type Level } from '../../core/levels.ts';
 import type { RulesRecord } from '../../platform/service/custodians/rules.ts';
+import type { Actor } from '../actors.ts';
 import type { Collected, Collector } from '../collect/collector.ts';
 import { claimsOf } from '../collect/hsm.ts';
 import { isImportersOnly } from '../collect/materials.ts';
 import { SEAL_SERVICE } from '../collect/names.ts';
+import { THIEF } from '../collect/thief.ts';
 import { wayNamed } from '../ways.ts';
 import { newClusters } from '../what-if.ts';
 import type { FoundSubject } from './found-subject.ts';
@@ -27,6 +29,14 @@ export const caveatsOf = (
     ? [
         ...(wayNamed(name) ? [] : delayedNoticeCaveats(custodianContext.custodians)),
         ...subjectCaveats(collected),
+      ]
+    : [];
+
+/** The server cannot see what else is on its machine, and memory is out of a thief's reach only once the power is off. */
+export const thiefCaveats = (level: Level, { kind }: Actor): readonly string[] =>
+  level !== 'for-ever' && (kind === 'thief' || kind === THIEF)
+    ? [
+        `${ASSUMES} the machine is off, and that you saved no secrets on it, such as in ~/.aws. If it is running or asleep, ask about an intruder.`,
       ]
     : [];
 

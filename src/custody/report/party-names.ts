@@ -1,6 +1,7 @@
 /** Display names of actors, such as `the hosting company` for the id `host-provider`. */
 import { lawAdjective, lawName, parseLaw } from '../../core/laws.ts';
 import { type Actor, lawOfGovernment, UNDECLARED_LAW } from '../actors.ts';
+import { SLOT_HOLDERS } from '../collect/names.ts';
 import type { PartyKind } from '../facts.ts';
 
 export const OPERATOR_AS_ONE = 'operator-as-one';
@@ -126,6 +127,7 @@ const known = (kind: string): PartyNames | undefined =>
 
 /** Returns a display name, such as `the hosting company` or `the US government`. A declared name is unchanged. */
 export function partyWords(name: string): string {
+  if (name === SLOT_HOLDERS) return 'the seal’s holders';
   const text = lawOfGovernment(name);
   if (text === undefined) return known(name)?.called ?? name;
   const law = parseLaw(text);

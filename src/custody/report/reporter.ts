@@ -27,7 +27,7 @@ import { wayNamed, waySubject } from '../ways.ts';
 import { supposedNotes, supposedSentences, supposeSubject } from '../what-if.ts';
 import { assemblePage, missingOf } from './assemble-page.ts';
 import { type BuildParts, subjectReport } from './build.ts';
-import { caveatsOf } from './caveats.ts';
+import { caveatsOf, thiefCaveats } from './caveats.ts';
 import { describeLog, witnessNotes } from './checkpoint.ts';
 import { custodianNotes } from './custodian-notes.ts';
 import { diskNotes } from './disk-subjects.ts';
@@ -312,7 +312,10 @@ export class Reporter {
         return diagramsOf({ ladder: named.ladder, actor, standing, what: shortName(found), calls, changes });
       },
       warnings: [...this.#warnings(collector), ...log.warnings],
-      caveats: caveatsOf(answer.level, found, collected, collector),
+      caveats: [
+        ...thiefCaveats(answer.level, actor),
+        ...caveatsOf(answer.level, found, collected, collector),
+      ],
       notes: [
         ...witnessNotes(answer.noticed, log, this.#parts.now()),
         ...supposedNotes(this.#parts.whatIf ?? [], found),

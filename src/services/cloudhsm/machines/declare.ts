@@ -11,6 +11,8 @@ import type { MachineParts } from './operations.ts';
 
 /** Each company that has had the machine stays on record. */
 const MAX_PROVIDERS = 8;
+/** Earlier addresses of the account's own hardware. One that drops off the record counts as rented. */
+const MAX_OWN_ADDRESSES = 64;
 const operation = operationsOf<typeof model, MachineParts>();
 
 /** Declares who rents out a machine at its present address. */
@@ -43,7 +45,7 @@ export const declareHsmMachine = operation('DeclareHsmMachine', {
     const last = before.at(-1);
     const isSame = last && isDeepStrictEqual({ ...last, time: call.time }, declared);
     const providers = isSame ? before : [...formerProviders(before, declared), declared];
-    if (providers.length > MAX_PROVIDERS)
+    if (providers.filter((each) => !isOwn(each)).length > MAX_PROVIDERS)
       throw new ServiceError(
         'LimitExceededException',
         `A machine can have had ${MAX_PROVIDERS} providers. Add a new machine instead.`,
@@ -58,7 +60,10 @@ function lawOf(text: string) {
   return law;
 }
 
-const formerProviders = (before: readonly MachineProvider[], { name, host, time }: MachineProvider) =>
-  before
-    .filter((each) => each.name !== OWN_HARDWARE && (each.name !== name || each.host !== host))
-    .map((each) => ({ until: time, ...each }));
+const isOwn = ({ name }: MachineProvider): boolean => name === OWN_HARDWARE;
+
+function formerProviders(before: readonly MachineProvider[], { name, host, time }: MachineProvider) {
+  const kept = before.filter((each) => each.host !== host || (each.name !== name && !isOwn(each)));
+  const dropped = kept.filter(isOwn).slice(0, -MAX_OWN_ADDRESSES);
+  return kept.filter((each) => !dropped.includes(each)).map((each) => ({ until: time, ...each }));
+}
