@@ -66,7 +66,7 @@ function showRotated(state: SealState): void {
     [
       '',
       'An old copy of seal and data opens no secret that is created from now on.',
-      'It still has these, and so can read new data under them. Replace them if somebody may have such a copy:',
+      'It still has these, and so can read new data under them. Replace them if such a copy may be in other hands:',
       ...[...fixed, ...exposedAfterRotation].map(([what, remedy]) => `  - ${what}: ${remedy}`),
     ].join('\n'),
   );
