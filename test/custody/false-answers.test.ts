@@ -113,7 +113,13 @@ test('a thief opens a seal on another disk or in a TPM, but not one that needs p
   const fetched = await thief(withSlots(seal, 'command'), remote);
   assert.deepEqual(
     [fetched.level, fetched.caveats],
-    ['only-through', ['This assumes that the seal’s other machine refuses a thief.']],
+    [
+      'only-through',
+      [
+        'This assumes that the machine is off, and that you saved no secrets on it, such as in ~/.aws. If it is running or asleep, ask about an intruder.',
+        'This assumes that the seal’s other machine refuses a thief.',
+      ],
+    ],
   );
   const both = await thief(withSlots(seal, 'file', 'command'), remote);
   assert.deepEqual([both.level, both.steps[0]], ['for-ever', 'lockholm seal remove file']);

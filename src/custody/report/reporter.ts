@@ -296,6 +296,8 @@ export class Reporter {
     const calls = [...collected.paths, ...(collected.pathsInUse ?? [])];
     const answer = answerOf(standing, calls, advice);
     const log = await describeLog(this.#parts.tree);
+    // A hypothetical answer must stay short, so it has this caveat among its notes.
+    const [aboutThief, isWhatIf] = [thiefCaveats(answer.level, actor), Boolean(this.#parts.whatIf?.length)];
     return {
       subject: found.name,
       actor: actor.id,
@@ -312,11 +314,9 @@ export class Reporter {
         return diagramsOf({ ladder: named.ladder, actor, standing, what: shortName(found), calls, changes });
       },
       warnings: [...this.#warnings(collector), ...log.warnings],
-      caveats: [
-        ...thiefCaveats(answer.level, actor),
-        ...caveatsOf(answer.level, found, collected, collector),
-      ],
+      caveats: [...(isWhatIf ? [] : aboutThief), ...caveatsOf(answer.level, found, collected, collector)],
       notes: [
+        ...(isWhatIf ? aboutThief : []),
         ...witnessNotes(answer.noticed, log, this.#parts.now()),
         ...supposedNotes(this.#parts.whatIf ?? [], found),
         ...(collected.holdings.length > 0 && isYes(answer.level) ? [WHY_HSMS_DO_NOT_HELP] : []),
