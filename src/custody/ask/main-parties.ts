@@ -6,7 +6,7 @@
 
 import type { PartyGroup } from '../../core/shapes/lockholm.ts';
 import { type Actor, actorsOf, governmentUnder, lawOfGovernment, UNDECLARED_LAW } from '../actors.ts';
-import { ANYBODY, XKS_PROVIDER } from '../collect/names.ts';
+import { ANYBODY, SLOT_HOLDERS, XKS_PROVIDER } from '../collect/names.ts';
 import { OPERATOR, TENANT } from '../facts.ts';
 import type { Judged } from '../judge.ts';
 import { actorWords, partyWords, UNDECLARED_AUTHORITY } from '../report/party-names.ts';
@@ -108,7 +108,10 @@ export function nameOfActor(judged: Judged, actor: Actor): string {
 
 /** Returns the name of a party within a sentence. The placeholders for the provider's people are shown as one party. */
 export const memberName = (judged: Judged, party: string): string =>
-  partyWords(party) !== party && party !== XKS_PROVIDER && groupOfParty(judged, party) === 'provider'
+  partyWords(party) !== party &&
+  party !== XKS_PROVIDER &&
+  party !== SLOT_HOLDERS &&
+  groupOfParty(judged, party) === 'provider'
     ? 'the provider'
     : partyWords(party);
 
